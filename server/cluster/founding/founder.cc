@@ -105,6 +105,14 @@ void Founder::End(const std::vector<Response>& responses, absl::Time now) {
   heard.erase(options_.member_id);
   if (HeedMembers(heard) || kind == Request::ENROL) return;
   if (kind == Request::SURVEY && (Enrol(heard) || HeedReleased(heard))) return;
+  if (leftover_ != 0) {
+    majority_since_ = absl::InfiniteFuture();
+    waits_for_ = absl::StrFormat(
+        "member %x runs with its data from before the restore, and may hold later writes; stop "
+        "it to go on with the restore, or run `keelctl doctor` to keep its data",
+        leftover_);
+    return;
+  }
   if (!MayFound() || options_.listed.empty()) {
     waits_for_ = "the cluster has to record this member's data directory, which needs a majority of the other members";
     return;
@@ -143,6 +151,7 @@ size_t Founder::Quorum(const Responses& fellows) const {
 }
 
 bool Founder::HeedMembers(const Responses& responses) {
+  leftover_ = 0;
   for (const auto& [id, response] : responses) {
     if (response.standing() != Response::ADMITTED || !CanBelongTo(response.charter().id())) continue;
     if (DirectoryOf(response.charter(), options_.member_id) != options_.directory_id) continue;
@@ -155,8 +164,11 @@ bool Founder::HeedMembers(const Responses& responses) {
     members_seen_.erase(id);
     if (!IsMember(response)) continue;
     const bool is_foreign = !CanBelongTo(response.charter().id());
-    // Ignores a leaderless member left over from the old cluster, so that it cannot block the restore.
-    if (is_foreign && options_.is_restored && !response.has_leader()) continue;
+    // A member of the former cluster may hold later writes, so it holds the restore up for as long as it runs.
+    if (is_foreign && options_.is_restored && !response.has_leader()) {
+      leftover_ = id;
+      continue;
+    }
     if (response.standing() == Response::ADMITTED) members_seen_.insert(id);
     const uint64_t directory = DirectoryOf(response.charter(), options_.member_id).value_or(0);
     if (response.caller_is_removed() && !is_foreign) {

@@ -68,7 +68,9 @@ class Founder {
   using Responses = std::map<uint64_t, founding::Response>;  // By member id.
 
   founding::Response Standing() const;
-  bool MayFound() const { return members_seen_.empty() && !options_.has_entries && !refusal_.has_value(); }
+  bool MayFound() const {
+    return members_seen_.empty() && leftover_ == 0 && !options_.has_entries && !refusal_.has_value();
+  }
   bool IsFellow(const founding::Response& response) const;
   bool CanBelongTo(uint64_t founding_id) const;
   size_t Quorum(const Responses& fellows) const;
@@ -92,6 +94,7 @@ class Founder {
   Admission admission_ = Admission::kFounded;
   Round round_;                      // The round in progress, or else the next one.
   std::set<uint64_t> members_seen_;  // The peers whose last response showed that a cluster exists.
+  uint64_t leftover_ = 0;            // This peer has answered the last round with data from before the restore.
   absl::Time began_;                 // When the round in progress began.
   absl::Time majority_since_ = absl::InfiniteFuture();
   absl::Time backoff_until_ = absl::InfinitePast();

@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "base/crc32c.h"
 #include "server/cluster/founding/founder.h"
+#include "server/cluster/healing/rivals.h"
 #include "server/cluster/peer/ancestry.h"
 #include "storage/data_dir.h"
 
@@ -19,10 +20,6 @@ using joining::Standing;
 
 // A new member gives its id up if its directory is not admitted within this many election timeouts.
 constexpr double kTimeoutsForAdmission = 20;
-
-bool IsAt(const Standing::Member& listed, const Standing& process) {
-  return absl::c_find_first_of(listed.peer_urls(), process.peer_urls()) != listed.peer_urls().end();
-}
 
 // Returns true if a start has begun a recovery, and has ended before the new founding was drawn.
 bool HasUnfinishedRecovery(const Situation& now) {
@@ -47,9 +44,10 @@ class StartRules {
   Decision Apply() const {
     if (own_.state() == Standing::UNREADABLE) return {kWait, TroubleOf(own_) + "; its log names the cause"};
     if (own_.cluster_id() == 0) return Empty();
-    for (const auto rule : {&StartRules::Drill, &StartRules::Copy, &StartRules::Foreign, &StartRules::Led,
-                            &StartRules::Forked, &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated,
-                            &StartRules::Repair, &StartRules::LeftBehind, &StartRules::Consent, &StartRules::Damaged}) {
+    for (const auto rule :
+         {&StartRules::Drill, &StartRules::Copy, &StartRules::Foreign, &StartRules::Rivalled, &StartRules::Led,
+          &StartRules::Forked, &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated,
+          &StartRules::Repair, &StartRules::LeftBehind, &StartRules::Consent, &StartRules::Damaged}) {
       if (std::optional<Decision> decision = (this->*rule)(); decision.has_value()) return *std::move(decision);
     }
     if (own_.is_set_back()) return RunOlderCopy();
@@ -115,7 +113,7 @@ class StartRules {
               .code = absl::StatusCode::kUnavailable};
     }
     if (newest == nullptr) {
-      if (survey_.silent.empty()) return {kFound};
+      if (survey_.silent.empty()) return Found();
       return {kWait, "a member of a cluster has called this address, but does not answer: " + survey_.silent.front()};
     }
     const bool is_meant = flags_.expects_cluster || newest->cluster_id() == flags_.cluster_id;
@@ -128,7 +126,19 @@ class StartRules {
                               "describe a new one; start with --initial-cluster-state=existing, or stop %s",
                               newest->cluster_id(), listed.id(), newest->name())};
     }
-    return {flags_.expects_cluster ? kEnter : kFound};
+    return flags_.expects_cluster ? Decision{kEnter} : Found();
+  }
+  Decision Found() const {
+    const auto is_member = [this](const Standing& other) {
+      return other.cluster_id() == flags_.cluster_id && !AwaitsAdmission(other);
+    };
+    if (absl::c_any_of(survey_.answers, is_member)) return {kFound};
+    if (now_.reads_archive && !HasWaited()) return {kWait, "looking for an earlier cluster in the archive"};
+    if (!now_.is_archived) return {kFound};
+    return {kWait,
+            "the data directory is empty, but the archive holds writes of this cluster; bring back the members' data, "
+            "or restore them with `keelctl restore` (docs/outage.md), or restart them with --form-empty to begin "
+            "without data"};
   }
 
   Verdict Drill() const {
@@ -165,6 +175,15 @@ class StartRules {
                                "%x; mount this member's own volume or an empty one, or correct --join. If the others "
                                "are the ones on wrong volumes, stop them: only this one may hold its cluster's writes",
                                own_.cluster_id(), foreign)};
+  }
+
+  // Once its whole side has stopped, the member goes on as one that has started beside the rival.
+  Verdict Rivalled() const {
+    const Standing* const rival = ElderRival(own_, survey_);
+    if (rival == nullptr || !IsAmongTheLiving()) return std::nullopt;
+    return Decision{kWait,
+                    absl::StrCat("two majorities serve this cluster, and that of ", rival->name(),
+                                 " has served for longer; this side stops, and keeps its data (docs/outage.md)")};
   }
 
   // The member has served nobody since its consent, but its log already says that it is the only one.
@@ -223,7 +242,7 @@ class StartRules {
     // A rollback after the fork shows that the operator has accepted this loss already.
     const bool is_accepted = fork.has_value() && leader->rollback_index() >= *fork && !leader->rollback_is_unasked();
     if (!Accepts(token) && (!is_accepted || CouldHaveGoneOn())) {
-      return Decision{kWait, absl::StrCat(why, "; choose the side to keep (docs/outage.md, \"Older copies\"): restart ",
+      return Decision{kWait, absl::StrCat(why, "; choose the side to keep (docs/outage.md, \"Two sides\"): restart ",
                                           own_.name(), " with --accept-data-loss=", token, " to give its entries up")};
     }
     const bool keeps_id = Lists(*leader, own_) && !own_.is_outdated() && !now_.has_lost_vote && !now_.record.leaves();

@@ -36,6 +36,7 @@ struct Situation {
   bool has_lost_vote = false;     // The log is in doubt, and there is no second copy of the term and the vote.
   bool was_forced_since = false;  // The directory is an older copy, and the last start here had --force-new-cluster.
   bool reads_archive = false;     // The starting member is still looking whether its archive shows a later run.
+  bool is_archived = false;       // The directory is empty, and the archive has files of the cluster of the flags.
   bool has_no_peers = false;
   bool has_had_data = false;  // This process has seen a member in the directory.
   bool has_served = false;    // The member runs, and has been up to date with a leader since its start.

@@ -93,6 +93,10 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   standing->set_recovery_token(absl::StrFormat("%x-%08x", standing->member_id(), Crc32c(outage)));
 }
 
+bool IsAt(const Standing::Member& listed, const Standing& process) {
+  return absl::c_find_first_of(listed.peer_urls(), process.peer_urls()) != listed.peer_urls().end();
+}
+
 bool AwaitsAdmission(const Standing& member) {
   return member.founding_id() == 0 && member.is_outside() && !member.is_unlisted();
 }

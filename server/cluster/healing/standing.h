@@ -40,6 +40,8 @@ void DescribeRecord(const joining::Record& record, joining::Standing* standing);
 inline std::pair<uint64_t, uint64_t> LogEnd(const joining::Standing& member) {
   return {member.last_term(), member.last_index()};
 }
+// Returns true if the process runs at a peer URL of the listed member.
+bool IsAt(const joining::Standing::Member& listed, const joining::Standing& process);
 // Returns true if no founding has admitted the directory yet. A cluster that 0.1 has founded has the founding id zero.
 bool AwaitsAdmission(const joining::Standing& member);
 // Returns true if the member has a state that opens.

@@ -174,7 +174,8 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
   }
   for (const joining::Standing* const member : fellows.all()) {
     if (AwaitsAdmission(*member) && HasState(*member))
-      troubles.insert("; " + member->name() + " has a new or restored directory, and a restore needs all members");
+      troubles.insert("; " + member->name() +
+                      " has a new or restored directory, and a restore waits until the members with former data stop");
   }
   for (const joining::Standing* const member : fellows.forked()) {
     names.insert(member->name());

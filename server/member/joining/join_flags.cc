@@ -28,7 +28,7 @@ absl::Status CheckWithoutJoin(const Config& config) {
   for (const auto& [flag, is_set] :
        {std::pair("cluster-size", config.cluster_size != 0 || !config.cluster_size_file.empty()),
         std::pair("remove-dead-after", config.remove_dead_after != absl::ZeroDuration()),
-        std::pair("restore-from", !config.restore_from.empty()), std::pair("form-empty", config.form_empty)}) {
+        std::pair("restore-from", !config.restore_from.empty())}) {
     if (is_set) return absl::InvalidArgumentError(absl::StrCat("--", flag, " needs --join"));
   }
   return absl::OkStatus();

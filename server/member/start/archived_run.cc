@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include "absl/strings/str_cat.h"
+#include "server/member/bootstrap.h"
 #include "server/upkeep/archive/catalog.h"
 #include "server/upkeep/archive/options.h"
 #include "server/upkeep/archive/spool.h"
@@ -38,32 +39,53 @@ uint64_t FindForgottenIndex(const archive::Location& place, const archive::FileN
   return index;
 }
 
+// Returns the last entry that any member of the cluster has archived, or zero.
+uint64_t FindArchivedIndex(const archive::Location& place, uint64_t cluster_id) {
+  uint64_t index = 0;
+  for (const std::string& text : place.List(archive::IdText(cluster_id)).value_or(std::vector<std::string>())) {
+    const std::optional<archive::FileName> name = archive::FileName::Parse(text);
+    if (name.has_value() && name->cluster_id == cluster_id) index = std::max(index, name->last_index);
+  }
+  return index;
+}
+
 }  // namespace
 
-void ArchivedRun::Compare(const joining::Record& record, Situation* situation) {
-  joining::Standing& own = situation->own;
-  if (config_.archive_dir.empty() || !CanVote(own) || !HasState(own) || !situation->damage.empty()) return;
-  const std::string directory = absl::StrCat(own.directory_id(), "/", own.last_index(), "/", record.started_at());
+uint64_t ArchivedRun::Look(const std::string& directory, const std::function<uint64_t()>& find, Situation* situation) {
   if (std::exchange(asked_for_, directory) != directory) {
-    const archive::Spool spool(&storage::Disk::Real(), config_.data_dir + "/" + archive::kSpoolName);
-    const archive::Progress progress = spool.ReadProgress().value_or(archive::Progress());
-    const archive::FileName held{.cluster_id = own.cluster_id(),
-                                 .directory_id = own.directory_id(),
-                                 .sequence = progress.next_sequence - 1,
-                                 .last_index = own.last_index()};
-    // A version before 0.4 has not noted its start.
-    const absl::Time started =
-        std::max(absl::FromUnixMicros(record.started_at()), progress.sealed.value_or(archive::Moment()).time);
     const auto found = std::make_shared<std::promise<uint64_t>>();
     forgotten_index_ = found->get_future();
-    const auto look = [=, place = config_.archive_dir] { found->set_value(FindForgottenIndex(place, held, started)); };
-    if (!looks_.Run(look, [] {})) found->set_value(0);
+    if (!looks_.Run([found, find] { found->set_value(find()); }, [] {})) found->set_value(0);
     forgotten_index_.wait_for(kQuickArchiveLook);
   }
   situation->reads_archive = forgotten_index_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
-  if (situation->reads_archive || forgotten_index_.get() == 0) return;
+  return situation->reads_archive ? 0 : forgotten_index_.get();
+}
+
+void ArchivedRun::Compare(const joining::Record& record, Situation* situation) {
+  joining::Standing& own = situation->own;
+  const std::string& place = config_.archive_dir;
+  if (place.empty() || !CanVote(own) || !situation->damage.empty()) return;
+  if (own.cluster_id() == 0 && config_.join.empty() && !config_.form_empty) {
+    const auto find = [place, id = ComputeIds(config_).cluster_id] { return FindArchivedIndex(place, id); };
+    situation->is_archived = Look("empty", find, situation) > 1;  // A member has the first entry before any founding.
+  }
+  if (!HasState(own)) return;
+  const archive::Spool spool(&storage::Disk::Real(), config_.data_dir + "/" + archive::kSpoolName);
+  const archive::Progress progress = spool.ReadProgress().value_or(archive::Progress());
+  const archive::FileName held{.cluster_id = own.cluster_id(),
+                               .directory_id = own.directory_id(),
+                               .sequence = progress.next_sequence - 1,
+                               .last_index = own.last_index()};
+  // A version before 0.4 has not noted its start.
+  const absl::Time started =
+      std::max(absl::FromUnixMicros(record.started_at()), progress.sealed.value_or(archive::Moment()).time);
+  const auto find = [place, held, started] { return FindForgottenIndex(place, held, started); };
+  const uint64_t forgotten =
+      Look(absl::StrCat(own.directory_id(), "/", own.last_index(), "/", record.started_at()), find, situation);
+  if (forgotten == 0) return;
   own.set_is_set_back(true);
-  own.set_forgotten_index(forgotten_index_.get());
+  own.set_forgotten_index(forgotten);
   own.set_synced_index(std::max(own.synced_index(), own.forgotten_index()));
   situation->damage = absl::StrCat("the log ends with entry ", own.last_index(), ", but the member has archived entry ",
                                    own.forgotten_index(), " in ", config_.archive_dir);

@@ -2,9 +2,10 @@
 
 // An archive can show that a data directory is an older copy, as the note of its volumes does: it then has entries that
 // this very directory has applied after the last start that it remembers. Unlike the note, the archive outlasts the
-// rollback of a whole machine.
+// rollback of a whole machine. It also shows that the cluster of an empty member has existed before.
 
 #include <cstdint>
+#include <functional>
 #include <future>
 #include <string>
 #include "server/cluster/healing/decision.h"
@@ -19,10 +20,14 @@ class ArchivedRun {
   // `config` outlives it.
   explicit ArchivedRun(const Config* config) : config_(*config) {}
 
-  // Marks the member as set back, or as still reading its archive. The first call for a directory may block briefly.
+  // Notes in `situation` what the archive shows, or that it is still being read. The first call for a directory may
+  // block briefly.
   void Compare(const joining::Record& record, Situation* situation);
 
  private:
+  // Runs `find` in the background, once for each directory. Returns its result, or zero until there is one.
+  uint64_t Look(const std::string& directory, const std::function<uint64_t()>& find, Situation* situation);
+
   const Config& config_;
   std::string asked_for_;
   std::shared_future<uint64_t> forgotten_index_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include "absl/time/clock.h"
 #include "server/cluster/joining/layout.h"
 #include "server/member/server.h"
 #include "server/member/start/volume_note.h"
@@ -11,6 +12,7 @@ namespace {
 
 constexpr absl::Duration kLookoutPoll = absl::Milliseconds(500);
 constexpr absl::Duration kSurveyIntervalAlone = absl::Seconds(10);
+constexpr absl::Duration kSurveyIntervalForRivals = absl::Seconds(3);
 constexpr absl::Duration kVolumeNoteInterval = absl::Seconds(5);
 
 }  // namespace
@@ -44,8 +46,16 @@ void Lookout::Start(Parts parts) {
       [reason = data_.gone_back, end = Clock::Real().Now() + absl::Hours(1)] {
         return reason.empty() || Clock::Real().Now() > end ? Metrics::Labels() : Metrics::Labels{{"reason", reason}};
       });
+  metrics.AddInfo(
+      "keel_other_founding_info",
+      "1 while a member is missing that has called with the data of another founding. The label member has its ID.",
+      [this] {
+        const uint64_t id = of_other_founding_;
+        return Misses(id) ? Metrics::Labels{{"member", HexId(id)}} : Metrics::Labels();
+      });
   if (config_.drill) return;
   donor_.Offer(data_.store.get(), data_.data_dir->incoming_dir());
+  looked_at_ = absl::ToUnixMicros(absl::Now());
   is_running_ = true;
   noted_at_ = led_at_ = Clock::Real().Now();
   job_.Start(kLookoutPoll);
@@ -88,6 +98,8 @@ joining::Standing Lookout::DescribeData() const {
   DescribeState(FactsOf(*data_.store), &own);
   DescribeRaft(parts_.member->node->status().core, &own);
   *own.mutable_ancestry() = data_.ancestry->Get();
+  if (parts_.member->HasCaughtUp())
+    own.set_serves_since(own.rollback_index() == serves_after_ ? serves_since_ : looked_at_);
   if (!data_.store->damage().ok()) own.set_state(joining::Standing::DOUBTFUL);
   if (own.log() != joining::Standing::SOUND) {
     if (!data_.store->bootstrapped()) own.set_state(joining::Standing::MISSING);
@@ -102,8 +114,12 @@ joining::Standing Lookout::StandingFor(const joining::Request& request) const {
   inquiry_.Describe(data_.join_file->record(), &own);
   if (own.leads()) own.set_hello(parts_.network->Hello().SerializeAsString());
   own.set_caller_is_removed(std::ranges::binary_search(data_.store->removed_members(), request.member_id()));
-  if (raftpb::PeerHello hello; !request.hello().empty() && hello.ParseFromString(request.hello()))
-    DescribeRefusal(parts_.network->Introduce(std::move(hello)), &own);
+  if (raftpb::PeerHello hello; !request.hello().empty() && hello.ParseFromString(request.hello())) {
+    const raftpb::PeerAck ack = parts_.network->Introduce(std::move(hello));
+    DescribeRefusal(ack, &own);
+    if (ack.refusal() != raftpb::PeerAck::NONE) has_refused_ = true;
+    if (ack.refusal() == raftpb::PeerAck::OTHER_HISTORY) of_other_founding_ = request.member_id();
+  }
   return own;
 }
 
@@ -114,6 +130,12 @@ absl::Duration Lookout::Step() {
   }
   const absl::Time now = Clock::Real().Now();
   const std::pair milestone(parts_.member->HasCaughtUp(), LayoutOf(*data_.store).rollback().index());
+  if (milestone.first && noted_milestone_ != milestone) {
+    serves_since_ = looked_at_.load();
+    serves_after_ = milestone.second;
+  }
+  looked_at_ = absl::ToUnixMicros(absl::Now());
+  if (uint64_t id = of_other_founding_; id != 0 && !Misses(id)) of_other_founding_.compare_exchange_strong(id, 0);
   if (std::exchange(noted_milestone_, milestone) != milestone || now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
     NoteProgress(config_, data_.identity, *data_.store);
@@ -122,10 +144,10 @@ absl::Duration Lookout::Step() {
     led_at_ = now;
     NoteLeader(true);
     inquiry_.Rest();
-    // With --join, a member that leads alone still surveys, because its volume may be that of another cluster.
-    if (config_.join.empty() || parts_.network->connected() > 0 || now < next_survey_alone_) return kLookoutPoll;
-    next_survey_alone_ = now + kSurveyIntervalAlone;
+    if (now - surveyed_at_ <= SurveyInterval()) return kLookoutPoll;
   }
+  surveyed_at_ = now;
+  has_refused_ = false;
   const auto current = [this] {
     Situation situation{.own = DescribeData(), .has_served = parts_.member->HasCaughtUp()};
     inquiry_.Complete(data_.join_file->record(), led_at_, &situation);
@@ -150,6 +172,21 @@ absl::Duration Lookout::Step() {
   if (situation.waited >= kPatienceTimeouts && RefusesLeader(fellows)) return Job::kUntilWoken;
   inquiry_.Advise(situation, survey);
   return kLookoutPoll;
+}
+
+absl::Duration Lookout::SurveyInterval() const {
+  if (has_refused_) return 2 * kLookoutPoll;
+  const raft::Membership membership = parts_.member->node->status().core.membership;
+  if (std::ranges::any_of(membership.voters, [this](raft::MemberId id) { return Misses(id.value()); }))
+    return kSurveyIntervalForRivals;
+  // With --join, the volume of a member that leads alone may be that of another cluster.
+  return !config_.join.empty() && parts_.network->connected() == 0 ? kSurveyIntervalAlone : absl::InfiniteDuration();
+}
+
+bool Lookout::Misses(uint64_t member_id) const {
+  return member_id != data_.identity.member_id &&
+         parts_.network->connected_since(raft::MemberId(member_id)) == absl::InfiniteFuture() &&
+         std::ranges::count(data_.store->members(), member_id, &storage::MemberRecord::id) > 0;
 }
 
 // An observer does not learn which process leads a term, so only the count of starts may show it a fork.

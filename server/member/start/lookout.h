@@ -1,7 +1,7 @@
 #pragma once
 
-// The lobby's counterpart in a running member. It answers surveys, and makes its own whenever the member has no leader.
-// If Decide() then says anything but to run, the member ends or returns to the lobby.
+// The lobby's counterpart in a running member. It answers surveys, and makes its own whenever the member has no leader,
+// or may have a rival. If Decide() then says anything but to run, the member ends or returns to the lobby.
 
 #include <atomic>
 #include <functional>
@@ -43,6 +43,9 @@ class Lookout {
   joining::Standing DescribeData() const;
   joining::Standing StandingFor(const joining::Request& request) const;
   absl::Duration Step();
+  // Returns the time between the surveys of a member that has a leader.
+  absl::Duration SurveyInterval() const;
+  bool Misses(uint64_t member_id) const;
   void NoteLeader(bool is_there);
   // Returns true if the leader is an older copy. The member then restarts.
   bool RefusesLeader(const Fellows& fellows) const;
@@ -57,13 +60,20 @@ class Lookout {
   EntryLender lender_;
   Parts parts_;  // It is set before `is_running_`.
   std::atomic<bool> is_running_{false};
+  // Standing.serves_since is the time of the job's last step before the member served, because a pause may delay the
+  // next.
+  std::atomic<int64_t> looked_at_{0};
+  std::atomic<int64_t> serves_since_{0};
+  std::atomic<uint64_t> serves_after_{raft::kIndexMax};  // That time holds for the rollback with this index.
+  mutable std::atomic<bool> has_refused_{false};         // This member has refused a caller since its last survey.
+  mutable std::atomic<uint64_t> of_other_founding_{0};   // This missing member has called with another founding's data.
 
   // Only the job uses these.
   absl::Time led_at_;                          // When the member last had a leader, or started.
   std::pair<bool, uint64_t> noted_milestone_;  // Catching up and a rollback are noted at once.
   absl::Time noted_at_;
   bool is_in_outage_ = true;  // The current recovery token may have been advised.
-  absl::Time next_survey_alone_ = absl::InfinitePast();
+  absl::Time surveyed_at_ = absl::InfinitePast();
   Job job_{"lookout", [this] { return Step(); }};
 };
 

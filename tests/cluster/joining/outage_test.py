@@ -232,9 +232,11 @@ class ConsentTest(OutageCase):
         self.launch(c)
         for member in a, b:
             member.process.send_signal(signal.SIGCONT)
-        self.wait(lambda: all("permanently removed" in member.log() for member in (a, b)))
+        self.assertEqual(c.process.wait(120), 1)
+        self.assertIn("two majorities serve", c.log())
         self.put(a)
-        self.assertEqual((len(listed(a)), len(listed(c))), (3, 1))
+        self.assertEqual((len(listed(a)), set_aside()), (3, []))
+        self.advice("its data is from another founding", a, b)
 
     def test_the_advice_joins_one_members_state_with_anothers_damaged_log(self):
         a, b, c = self.launch(*self.static(3))

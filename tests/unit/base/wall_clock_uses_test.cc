@@ -69,6 +69,7 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/member/repair/repairer.cc",
       "server/member/start/found_data.cc",  // The time of a start is compared with those in the archive.
       "server/member/start/inquiry.cc",
+      "server/member/start/lookout.cc",  // Two sides compare since when they serve.
       "server/member/start/rollback_keeper.cc",
       "server/layers/zookeeper/objects.cc",
       "server/upkeep/scrubber.cc",

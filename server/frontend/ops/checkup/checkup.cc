@@ -143,8 +143,9 @@ class Examination {
       } else if (set_aside > 0 || (repaired > absl::UnixEpoch() && facts_.now - repaired < absl::Hours(1))) {
         Say(Severity::kWarning, "damage",
             absl::StrCat(Named(member), " has recovered from damage, and keeps ", HumanSize(set_aside), " set aside"),
-            set_aside > 0 ? "check its disk, then remove what is named damaged-* in its data directory, log/ and state/; "
-"after an accepted loss, those files may be the last copy of the lost writes"
+            set_aside > 0 ? "see the cause in its log, and check its disk if bytes were wrong; then remove what is named "
+                            "damaged-* in its data directory, log/ and state/; "
+                            "after an accepted loss, those files may be the last copy of the lost writes"
                           : "check its disk");
       }
     });
@@ -335,7 +336,7 @@ class Examination {
     Say(Severity::kProblem, "clusters",
         absl::StrCat(leading.begin()->second, " and ", leading.rbegin()->second, " both lead"),
         "ask again; if it stays so, their logs have forked and both sides take writes: stop the clients, back each side "
-        "up, stop the side to give up, and start its members one by one (docs/outage.md, \"Older copies\")");
+        "up, stop the side to give up, and start its members one by one (docs/outage.md, \"Two sides\")");
   }
 
   void Leader() {

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/human_size.h"
+#include "server/frontend/ops/checkup/layout_checkup.h"
 
 namespace keel {
 
@@ -18,7 +19,7 @@ std::vector<Finding> ExamineEncryption(const ClusterFacts& facts) {
   std::vector<std::string> plain;
   std::vector<std::string> unknown;
   for (const MemberFacts& member : facts.members) {
-    if (!member.metrics.ok()) {
+    if (!member.metrics.ok() || !WhyWaiting(member).empty()) {
       unknown.push_back(member.name);
       continue;
     }

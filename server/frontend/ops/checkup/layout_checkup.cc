@@ -117,6 +117,18 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
     break;
   }
   for (const MemberFacts& member : facts.members) {
+    const std::string id = InfoOf(member, "keel_other_founding_info")["member"];
+    if (id.empty()) continue;
+    findings.push_back({Severity::kProblem, "clusters",
+                        absl::StrCat("member ", id,
+                                     " was refused, because its data is from another founding, restore or recovery; it "
+                                     "may hold writes that this cluster lacks"),
+                        "keep its data directory until you have chosen a side; --drill serves a copy. To keep this "
+                        "cluster, `member replace` that member; "
+                        "to keep its data, stop the others and start it alone (docs/outage.md, \"Two sides\")"});
+    break;
+  }
+  for (const MemberFacts& member : facts.members) {
     if (!member.metrics.ok() || member.metrics->Sum("keel_former_data_directories") == 0) continue;
     findings.push_back(
         {Severity::kWarning, "former data", absl::StrCat(Named(member), " has joined anew, and keeps its former data"),

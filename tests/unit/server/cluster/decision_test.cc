@@ -72,6 +72,30 @@ TEST_F(DecisionTest, OnlyARollbackAfterAForkGivesItUp) {
   EXPECT_EQ(Next(), kWait);
 }
 
+TEST_F(DecisionTest, ASideYieldsOnlyToAnElderMajorityWithOneOfItsMembers) {
+  survey_.answers.reserve(2);
+  now_.own.set_waits(false);
+  now_.own.set_has_leader(true);
+  now_.own.set_serves_since(20);
+  Answers(2).set_leads(true);
+  joining::Standing& rival = Answers(3);
+  rival.set_founding_id(9);
+  rival.set_leads(true);
+  rival.set_has_leader(true);
+  rival.set_serves_since(10);
+  EXPECT_EQ(Next(), kRun) << "the rival has no followers";
+  rival.clear_voters();
+  rival.add_voters(3);
+  EXPECT_EQ(Next(), kWait);
+  survey_.answers[0].set_serves_since(5);
+  EXPECT_EQ(Next(), kRun) << "the leader of this side is the eldest";
+  now_.own.set_rollback_index(9);
+  EXPECT_EQ(Next(), kWait) << "that time is from before this side's rollback";
+  rival.clear_members();
+  now_.own.mutable_members()->DeleteSubrange(2, 1);
+  EXPECT_EQ(Next(), kRun) << "the sides have removed each other";
+}
+
 TEST_F(DecisionTest, TheOtherSideOfAForkRemovesNoMemberOfAMajority) {
   *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
   Answers(2);

@@ -1,0 +1,75 @@
+"""A cluster is not begun a second time unasked, and two sides that meet do not both go on (docs/outage.md)."""
+
+import signal
+
+from harness import KEELCTL, must
+from members import lose
+from older_copies_test import copy, without_notes
+from outage_test import QUICK, OutageCase, kill, set_aside
+
+
+class TwoSidesTest(OutageCase):
+    def serve_unseen(self, paused, *others):
+        paused.process.send_signal(signal.SIGSTOP)
+        self.launch(*others)
+        self.put(others[0], "other side")
+        paused.process.send_signal(signal.SIGCONT)
+
+    def test_a_former_majority_that_has_started_unseen_stops_and_keeps_its_writes(self):
+        a, b, c = self.launch(*self.members(3, *QUICK))
+        kill(a, b)
+        c.set(self.advice(r"--recover=\S+", c)[0])
+        c.stop()
+        self.launch(c)
+        self.put(c)
+        self.serve_unseen(c, a, b)
+        for member in a, b:
+            self.says(member, "--accept-data-loss=")
+        self.assertEqual((self.has(c), set_aside()), (True, []))
+
+    def test_copies_from_before_a_shrink_stop_when_they_meet_the_cluster(self):
+        a, b, c = self.launch(*self.static(3))
+        copy(a, b)
+        for member in a, b:
+            self.wait(lambda name=member.name: c.ctl("member", "remove", name).returncode == 0)
+            member.process.wait(120)
+        self.put(c)
+        self.serve_unseen(c, *without_notes(a, b))
+        for member in a, b:
+            self.says(member, "choose the side to keep")
+        self.assertEqual((self.has(c), set_aside()), (True, []))
+
+    def test_a_restore_waits_while_a_member_runs_with_later_writes(self):
+        a, b, c = members = self.launch(*self.static(3))
+        self.put(a, "saved")
+        a.do("snapshot", "save", "backup")
+        self.put(c)
+        lose(a, b)
+        self.advice("the quorum is lost", c)
+        cluster = ",".join(f"{member.name}={member.peer_url}" for member in members)
+        for member in a, b:
+            must(KEELCTL, "snapshot", "restore", "backup", f"--data-dir={member.name}", f"--name={member.name}",
+                 f"--initial-cluster={cluster}", f"--initial-advertise-peer-urls={member.peer_url}")
+            member.launch()
+        self.says(a, "runs with its data from before the restore")
+        self.advice(f"(?s)a restore waits.*restart {c.name} with --recover=", *members)
+        c.stop()
+        self.assertEqual((self.has(a, "saved"), self.has(a)), (True, False))
+        self.refuses(c, "two clusters")
+        self.advice("may hold writes that this cluster lacks", a, b)
+
+    def test_emptied_members_found_no_cluster_over_their_archive(self):
+        a, b, c = members = self.static(3, "--archive-dir=archive", "--archive-interval=100ms")
+        self.launch(a, b)
+        self.put(a)
+        self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
+        self.launch(c)  # A late founder finds its cluster in the archive too.
+        lose(*members)
+        for member in members:
+            member.launch()
+        self.advice("(?s)(the archive holds writes of this cluster.*){3}", *members)
+        for member in a, b:
+            kill(member)
+            member.set("--form-empty")
+            member.launch()
+        self.assertFalse(self.has(c))
