@@ -361,6 +361,42 @@ class AgentTest(DiscoveryCase):
                 agent.process.wait()
         eventually(lambda: sorted(each["Node"] for each in member.consul.get("catalog/service/web")) == ["template", "three"])
 
+    def test_a_former_node_stays_for_an_instance_that_has_not_moved(self):
+        member = self.member()
+        agent = Agent(self, [member], 2, "--data-dir=state", "--ttl=3s", node="one")
+        agent.flush()
+        agent.process.kill()
+        agent.process.wait()
+        member.consul.put("catalog/register", {"Node": "one", "Address": "127.0.0.2", "Service": {"Service": "web"}})
+        agent = Agent(self, [member], 2, "--data-dir=state", node="two")
+        eventually(lambda: "stays until its instance web" in agent.log())
+        self.assertEqual(list(member.consul.get("catalog/node/one")["Services"]), ["web"])
+        agent.register("web")
+        eventually(lambda: member.consul.get("catalog/node/one") is None)
+
+    def test_stored_and_waiting_heartbeats_outlast_a_restore_and_a_restart(self):
+        member = self.member()
+        agent = Agent(self, [member], 2, "--data-dir=state", "--ttl=1m")
+        agent.register("failed", Check={"TTL": "1h", "Status": "passing"})
+        agent.flush()
+        member.do("snapshot", "save", "backup")
+        agent.put("agent/check/fail/service:failed")
+        for name in "live", "warns":
+            agent.register(name, Check={"TTL": "1h"})
+            agent.put("agent/check/pass/service:" + name)
+        agent.flush()
+        member.stop()
+        agent.put("agent/check/warn/service:warns")
+        agent.restart()
+        shutil.rmtree(member.name)
+        member.do("snapshot", "restore", "backup", f"--data-dir={member.name}", "--advance-revision")
+        member.up()
+
+        def statuses():
+            return sorted((each["ServiceID"], each["Status"]) for each in member.consul.get("health/node/host2") if each["ServiceID"])
+
+        eventually(lambda: statuses() == [("failed", "critical"), ("live", "passing"), ("warns", "warning")], describe=statuses)
+
     def test_an_agents_id_finds_its_node_and_no_other_node_gets_it(self):
         member = self.member()
         api, agent = member.consul, Agent(self, [member], 2, node="one")

@@ -1,44 +1,42 @@
 #include "tools/keelctl/agent/former_nodes.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 #include "absl/strings/str_cat.h"
+#include "server/layers/discovery/consul/agent_protocol.h"
 #include "server/layers/discovery/model/layout.h"
+#include "server/layers/discovery/model/registrations.h"
 #include "tools/keelctl/agent/node_lease.h"
 
 namespace keel::ctl::agent {
 namespace {
 
-struct NodeFacts {
-  std::string id;  // This is empty if the catalog does not show the node.
-  std::string address;
-  bool has_failed = false;
-};
+// The node comes first in the answer.
+absl::StatusOr<consulpb::NodeState> AskAboutNode(MemberLink& link, const std::string& name) {
+  const server::HttpResponse answer = link.Ask({.method = "GET",
+                                                .path = absl::StrCat(server::consul::kAgentRoutes, "state"),
+                                                .query = "ids=1&node=" + server::consul::EncodePath(name)},
+                                               kRenewalPatience);
+  consulpb::NodeState state;
+  if (answer.status == 200 && state.ParseFromString(answer.body) && !state.records().empty()) return state;
+  if (answer.status == 404) return absl::NotFoundError(answer.body);
+  return answer.status == 403 ? absl::PermissionDeniedError(answer.body) : absl::UnavailableError(answer.body);
+}
 
-// Returns nullopt if no member has answered.
-std::optional<NodeFacts> AskAboutNode(MemberLink& link, const std::string& name) {
-  const auto get = [&](const char* route) {
-    return nlohmann::json::parse(link.Ask({.method = "GET", .path = route + name}, kRenewalPatience).body, nullptr,
-                                 /*allow_exceptions=*/false);
-  };
-  nlohmann::json listing = get("/v1/catalog/node/");
-  nlohmann::json checks = get("/v1/health/node/");
-  if (listing.is_discarded() || !checks.is_array()) return std::nullopt;
-  NodeFacts facts;
-  if (!listing.is_object() || !listing["Node"].is_object()) return facts;
-  if (const nlohmann::json& id = listing["Node"]["ID"]; id.is_string()) facts.id = id;
-  if (const nlohmann::json& address = listing["Node"]["Address"]; address.is_string()) facts.address = address;
-  facts.has_failed = std::any_of(checks.begin(), checks.end(), [](nlohmann::json& check) {
-    return check.is_object() && check["CheckID"] == server::consul::kSerfHealth && check["Status"] == "critical";
-  });
-  return facts;
+bool HasFailed(const consulpb::Registration& node) {
+  const consulpb::Check* const lease = server::consul::FindCheck(node, server::consul::kSerfHealth);
+  return lease != nullptr && lease->health() == consulpb::CRITICAL;
 }
 
 }  // namespace
 
-FormerNodes::FormerNodes(const Options* options, std::set<std::string> names, MemberLink* link, Say say,
-                         std::function<void()> on_done)
-    : options_(*options), names_(std::move(names)), link_(*link), say_(std::move(say)), on_done_(std::move(on_done)) {
+FormerNodes::FormerNodes(const Options* options, std::set<std::string> names, MemberLink* link, Registrar* registrar,
+                         Say say, std::function<void()> on_done)
+    : options_(*options),
+      names_(std::move(names)),
+      link_(*link),
+      registrar_(*registrar),
+      say_(std::move(say)),
+      on_done_(std::move(on_done)) {
   if (!names_.empty()) job_.Start();
 }
 
@@ -50,23 +48,30 @@ absl::Duration FormerNodes::Step() {
 }
 
 bool FormerNodes::Retire(const std::string& name) {
-  const std::optional<NodeFacts> own = AskAboutNode(link_, options_.node);
-  if (!own.has_value() || own->id != NodeId(options_, options_.node) || own->has_failed) return false;
-  const std::optional<NodeFacts> former = AskAboutNode(link_, name);
-  if (!former.has_value()) return false;
-  const auto leave_alone = [&](const std::string& why) {
+  const auto say_that_it = [&](const std::string& why) {
     say_(absl::StrCat("this --data-dir has stood for the node ", name, ", which ", why,
-                      "; if that was this host, remove it with catalog/deregister"));
+                      "; if that was this host, catalog/deregister removes it"));
     return true;
   };
-  if (former->id.empty()) return leave_alone("is gone or hidden from the token");
-  if (former->address != own->address && former->id != NodeId(options_, name))
-    return leave_alone("has another address");
-  if (!former->has_failed) return false;
-  const server::HttpResponse answer = link_.Ask(NodeRemoval(name), options_.ttl);
-  if (answer.status == 403) return leave_alone("the token may not write");
-  if (answer.status == 200) say_("removed this host's former node " + name);
-  return answer.status == 200;
+  const absl::StatusOr<consulpb::NodeState> own = AskAboutNode(link_, options_.node);
+  if (!own.ok() || HasFailed(own->records(0))) return false;
+  const absl::StatusOr<consulpb::NodeState> former = AskAboutNode(link_, name);
+  if (absl::IsNotFound(former.status())) return true;
+  if (!former.ok()) return absl::IsPermissionDenied(former.status()) && say_that_it("the token may not write");
+  const consulpb::Registration& node = former->records(0);
+  if (node.address() != own->records(0).address() && node.node_uuid() != NodeId(options_, name))
+    return say_that_it("has another address");
+  if (!HasFailed(node)) return false;
+  std::set<std::string> moved;
+  for (const consulpb::Registration& record : own->records()) moved.insert(record.id());
+  for (const consulpb::Registration& record : former->records()) {
+    if (moved.contains(record.id()) || registrar_.HasRemoved(record.id())) continue;
+    if (awaited_.insert(name).second) say_that_it("stays until its instance " + record.id() + " is registered again");
+    return false;
+  }
+  if (link_.Ask(NodeRemoval(name), options_.ttl).status != 200) return false;
+  say_("removed this host's former node " + name);
+  return true;
 }
 
 }  // namespace keel::ctl::agent

@@ -3,7 +3,7 @@
 #include <set>
 #include <string>
 #include "base/clock.h"
-#include "tools/keelctl/agent/member_link.h"
+#include "tools/keelctl/agent/registrar.h"
 
 namespace keel::ctl::agent {
 
@@ -13,7 +13,7 @@ namespace keel::ctl::agent {
 class FormerNodes {
  public:
   // `on_done` runs once no node is left to decide on.
-  FormerNodes(const Options* options, std::set<std::string> names, MemberLink* link, Say say,
+  FormerNodes(const Options* options, std::set<std::string> names, MemberLink* link, Registrar* registrar, Say say,
               std::function<void()> on_done);
 
  private:
@@ -24,6 +24,8 @@ class FormerNodes {
   const Options& options_;
   std::set<std::string> names_;
   MemberLink& link_;
+  Registrar& registrar_;
+  std::set<std::string> awaited_;  // The log has said that these nodes stay for an instance.
   const Say say_;
   const std::function<void()> on_done_;
   const absl::Time started_at_ = Clock::Real().Now();

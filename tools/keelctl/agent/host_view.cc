@@ -214,11 +214,23 @@ bool HostView::RepeatsFailedCheck(const HostChange& change) const {
 
 void HostView::Recall(const HostChange& change, absl::Time until) {
   Apply(change);
+  if (!change.removes) recalled_.insert(change.checks.begin(), change.checks.end());
   const auto check = checks_.find(change.parsed.report().check());
   if (check == checks_.end()) return;
   check->second.is_reported = false;
   check->second.fed_at = until;
   check->second.doubt = until - change.at;
+}
+
+void HostView::TrustRecalled(const consulpb::NodeState& state, bool is_rolled_back) {
+  for (const consulpb::Registration& record : state.records()) {
+    for (const consulpb::Check& listed : record.checks()) {
+      if (!is_rolled_back) recalled_.erase(listed.id());
+    }
+  }
+  for (const std::string& id : std::exchange(recalled_, {})) {
+    if (const auto check = checks_.find(id); check != checks_.end()) check->second.is_reported = true;
+  }
 }
 
 consulpb::NodeState HostView::ProbedChecks() const {

@@ -38,6 +38,8 @@ class HostView {
   void Apply(const HostChange& change);
   // Applies a stored change. A later heartbeat may have followed it until `until`, so the catalog's status wins.
   void Recall(const HostChange& change, absl::Time until);
+  // Lets the stored status of a check win after all, if the catalog has gone back or lacks the check.
+  void TrustRecalled(const consulpb::NodeState& state, bool is_rolled_back);
   // Applies a change that the cluster has not seen, unless it touches what another token has registered.
   void Anticipate(const HostChange& change);
   void NoteProbe(const std::string& id, consulpb::Health health, const std::string& output);
@@ -69,6 +71,7 @@ class HostView {
   bool is_complete_;
   std::map<std::string, Known<consulpb::Registration>> instances_;
   Checks checks_;
+  std::set<std::string> recalled_;  // The catalog has not yet been asked for the status of these checks.
   std::string self_;
 };
 

@@ -72,8 +72,6 @@ Registrar::Registrar(const std::string& node, const StoredChanges& stored, State
   for (const HostChange& change : stored.wanted) {
     wanted_.Note(change);
     confirmed_.Recall(change, std::min(change.at + 2 * kRepairPeriod, absl::Now()));  // Each repair stores the times.
-    // The catalog may know a later heartbeat, so a stored one is repeated only for a node with a new name.
-    if (change.is_heartbeat() && stored.is_renamed) confirmed_.Apply(change);
   }
   last_outage_ = absl::Now();
   for (const HostChange& change : stored.waiting) waiting_.push_back({change, nullptr});
@@ -253,6 +251,12 @@ std::vector<HostChange> Registrar::Wanted() {
   return {wanted_.changes().begin(), wanted_.changes().end()};
 }
 
+bool Registrar::HasRemoved(const std::string& instance) {
+  absl::MutexLock lock(&mu_);
+  return std::ranges::any_of(wanted_.removals(),
+                             [&](const HostChange& each) { return each.is_instance && each.instance == instance; });
+}
+
 void Registrar::BeginFiles() {
   absl::MutexLock lock(&mu_);
   awaits_files_ = true;
@@ -331,17 +335,21 @@ server::HttpRequest Registrar::RequestFor(const Waiting& waiting) {
   return request;
 }
 
-// The cluster can refuse a change of another token's registration only if it has that, and a rollback may have lost it.
-server::HttpResponse Registrar::RestoreBefore(const HostChange& change) {
+// A rollback or a rename may have lost what a change is about. The cluster then refuses a heartbeat, and accepts a
+// change of another token's registration.
+server::HttpResponse Registrar::RestoreBefore(const Waiting& waiting) {
+  const HostChange& change = waiting.change;
   const auto is_anothers = [&change](const HostChange& each) {
     return Interferes(change, each) && CredentialOf(change.request) != CredentialOf(each.request);
   };
-  if (absl::MutexLock lock(&mu_); change.is_heartbeat() || std::ranges::none_of(wanted_.changes(), is_anothers))
+  if (absl::MutexLock lock(&mu_);
+      waiting.failures == 0 && (change.is_heartbeat() || std::ranges::none_of(wanted_.changes(), is_anothers)))
     return {};
   server::HttpResponse answer = link_.Ask(ListingRequest(), kChangePatience);
   consulpb::NodeState state;
   if (answer.status != 200 || !state.ParseFromString(answer.body)) return answer;
   absl::ReleasableMutexLock lock(&mu_);
+  confirmed_.TrustRecalled(state, state.rollback_revision() != wanted_.rollback_revision());
   const std::vector<server::HttpRequest> repairs =
       WantedState(wanted_).Repairs(state, incomplete_, Clock::Real().Now());
   lock.Release();
@@ -381,7 +389,7 @@ bool Registrar::SendFirst() {
   }
   const HostChange& change = first->change;
   const bool is_late = first->done == nullptr;
-  if (const server::HttpResponse restored = is_late ? RestoreBefore(change) : server::HttpResponse();
+  if (const server::HttpResponse restored = is_late ? RestoreBefore(*first) : server::HttpResponse();
       IsOutage(restored)) {
     Defer(restored);
     return false;
@@ -389,6 +397,11 @@ bool Registrar::SendFirst() {
   auto pending = link_.Start(std::move(request), change.is_heartbeat() ? kRenewalPatience : kChangePatience);
   if (!is_late && change.file.empty() && !AwaitOrDefer(pending)) return true;  // The change is now a late one.
   server::HttpResponse answer = pending.get();
+  // The second attempt comes after the lost registrations.
+  if (is_late && answer.status >= 404 && !IsOutage(answer) && !change.removes && first->failures == 0) {
+    first->failures = 1;
+    return true;
+  }
   const bool may_pass = is_late && MayPassLater(change, answer.status);
   if (IsOutage(answer) ||
       (may_pass && ++first->failures < (change.removes ? kRemovalFailuresMax : kChangeFailuresMax))) {
@@ -455,6 +468,7 @@ bool Registrar::RepairOnce() {
     is_unserved_ = false;
     if (awaits_files_ || HasBacklog()) return false;
     const bool is_rolled_back = state.rollback_revision() != wanted_.rollback_revision();
+    confirmed_.TrustRecalled(state, is_rolled_back);
     repairs = wanted_.Repairs(state, incomplete_, Clock::Real().Now());
     strays = strays_.Find(state, wanted_, left_out_, Clock::Real().Now());
     if (repairs.empty() && strays.empty()) confirmed_.Follow(state, incomplete_, absl::Now());

@@ -41,6 +41,7 @@ class Registrar {
   // Accepts a file's new or changed definition while no member serves the agent, so that the host's programs find it.
   void AcceptDuringOutage(HostChange change);
   std::vector<HostChange> Wanted();
+  bool HasRemoved(const std::string& instance);
   // Forgets what has come from files, unless it is to be kept.
   void ForgetFiles(absl::FunctionRef<bool(const HostChange&)> is_kept);
 
@@ -63,7 +64,7 @@ class Registrar {
   absl::Duration Step();
   // Returns false if the next attempt needs a pause.
   bool SendFirst();
-  server::HttpResponse RestoreBefore(const HostChange& change);
+  server::HttpResponse RestoreBefore(const Waiting& waiting);
   server::HttpRequest RequestFor(const Waiting& waiting) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void Defer(const server::HttpResponse& failure);
   // Waits for the answer. If it is slow to come, the agent answers its callers meanwhile, and returns false.

@@ -6,7 +6,8 @@
 //   PUT alive   renews the node's lease. A node that has failed needs ?revive, and then passes again.
 //   GET state   is a blocking query for a consulpb::NodeState.
 //               With ?ids, it has every instance and check, but only their ids, origins, periods and health, and
-//               the addresses of the instances that have an origin.
+//               the addresses of the instances that have an origin. With ?node as well, it describes another agent's
+//               node.
 //   PUT report  takes the consulpb::Report of a check that the agent has run.
 
 #include <optional>

@@ -12,6 +12,7 @@
 #include "server/layers/discovery/model/layout.h"
 #include "server/layers/discovery/model/registrations.h"
 #include "server/store/undone.h"
+#include "server/transport/http/http_text.h"
 
 namespace keel::server::consul {
 namespace {
@@ -124,12 +125,14 @@ absl::Status RenewAgent(ApiCall& call) {
 }
 
 absl::Status GetAgentState(ApiCall& call) {
-  return call.Block(NeedsOfOwnNode(call), [&call](rest::Reading& reading) -> absl::StatusOr<HttpResponse> {
+  const std::string node = call.query.Has("ids") && call.query.Has("node") ? call.query.All("node").front() : call.node;
+  return call.Block(NeedsOfNode(node), [&call, node](rest::Reading& reading) -> absl::StatusOr<HttpResponse> {
     consulpb::NodeState state;
-    *state.add_records() = ReadNode(reading.keys(), call.node);
+    *state.add_records() = ReadNode(reading.keys(), node);
     KEEL_RETURN_IF_ERROR(reading.Authorize(NeedsOf(Access::kWrite, state.records(0))));
+    if (call.query.Has("node") && state.records(0).agent().empty()) return Text(404, "no agent has this node");
     state.set_rollback_revision(UndoneAt(call.backend.store, 0));
-    reading.ForEachKey(InstancePrefix(call.node), [&](const std::string& key) {
+    reading.ForEachKey(InstancePrefix(node), [&](const std::string& key) {
       const auto instance = IsLeaseKey(key) ? std::nullopt : reading.keys().Load<consulpb::Registration>(key);
       if (!instance.has_value()) return;
       if (call.query.Has("ids")) {

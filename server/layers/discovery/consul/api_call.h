@@ -93,7 +93,7 @@ absl::Status ListChecksInState(ApiCall& call);
 absl::Status ListNodes(ApiCall& call);
 absl::Status GetNode(ApiCall& call);
 // own_node_routes.cc
-Needs NeedsOfOwnNode(const ApiCall& call);
+Needs NeedsOfNode(const std::string& node);
 absl::Status GetOwnHealth(ApiCall& call);
 absl::Status ListOwnServices(ApiCall& call);
 absl::Status ListOwnChecks(ApiCall& call);

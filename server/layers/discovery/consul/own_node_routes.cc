@@ -37,7 +37,7 @@ absl::StatusOr<std::optional<Registration>> LoadSubject(const ApiCall& call, Rea
 
 // Without an agent, the instance may be on any node.
 rest::BlockingQuery QueryAboutSubject(const ApiCall& call, rest::BlockingQuery::Render render) {
-  return {.needs = call.is_agent ? NeedsOfOwnNode(call) : rest::NeedsToList({kRegistrationPrefix}),
+  return {.needs = call.is_agent ? NeedsOfNode(call.node) : rest::NeedsToList({kRegistrationPrefix}),
           .render = std::move(render)};
 }
 
@@ -60,12 +60,12 @@ absl::StatusOr<HttpResponse> RenderOwnHealth(const ApiCall& call, Reading& readi
 
 }  // namespace
 
-Needs NeedsOfOwnNode(const ApiCall& call) {
-  return rest::NeedsToList({InstancePrefix(call.node), RegistrationKey(call.node, "")});
+Needs NeedsOfNode(const std::string& node) {
+  return rest::NeedsToList({InstancePrefix(node), RegistrationKey(node, "")});
 }
 
 absl::Status ListOwnChecks(ApiCall& call) {
-  return call.Block(NeedsOfOwnNode(call), [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
+  return call.Block(NeedsOfNode(call.node), [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
     KEEL_ASSIGN_OR_RETURN(JsonList list,
                           call.NewList(reading, ChecksJson(SampleListing().node).front(), JsonList::Kind::kObject));
     WalkOwnNode(call, reading, [&list](const Registration& record) {
@@ -78,7 +78,7 @@ absl::Status ListOwnChecks(ApiCall& call) {
 }
 
 absl::Status ListOwnServices(ApiCall& call) {
-  return call.Block(NeedsOfOwnNode(call), [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
+  return call.Block(NeedsOfNode(call.node), [&call](Reading& reading) -> absl::StatusOr<HttpResponse> {
     KEEL_ASSIGN_OR_RETURN(JsonList list,
                           call.NewList(reading, ServiceJson(SampleListing().instance), JsonList::Kind::kObject));
     WalkOwnNode(call, reading, [&list](const Registration& record) {

@@ -5,6 +5,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "base/ip_address.h"
 #include "server/layers/discovery/model/departures.h"
 #include "server/layers/discovery/model/layout.h"
@@ -165,7 +166,10 @@ absl::StatusOr<std::string> NodeRenamedBy(Overlay& keys, const consulpb::Add& ad
 }
 
 bool AbbreviatesNodeId(const std::string& text, const std::string& id) {
-  return text.size() >= kShortNodeIdDigits && absl::StartsWithIgnoreCase(id, text);
+  if (id.empty() || text.empty() || absl::ascii_tolower(text[0]) != absl::ascii_tolower(id[0])) return false;
+  const std::string digits = absl::StrReplaceAll(text, {{"-", ""}});
+  return digits.size() >= kShortNodeIdDigits &&
+         absl::StartsWithIgnoreCase(absl::StrReplaceAll(id, {{"-", ""}}), digits);
 }
 
 void IndexNodeUuid(Overlay& keys, const consulpb::Registration& before, const consulpb::Registration& after) {
