@@ -59,7 +59,7 @@ class OlderCopiesTest(OutageCase):
         copy(a, b)
         self.put_everywhere("kept", *members)
         reached = revision(a)
-        for member in c, a, b:
+        for member in a, b, c:  # A handover writes an entry, which c must have too.
             member.stop()
         put_back(a, b)
         a.launch()
