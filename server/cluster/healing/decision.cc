@@ -177,13 +177,21 @@ class StartRules {
                                own_.cluster_id(), foreign)};
   }
 
+  // A side that can be a majority would otherwise take over at the other one's next restart, or fork again at the next
+  // partition.
+  Decision AsYielded(Decision decision, const Standing& winner) const {
+    decision.yields = CouldHaveGoneOn();
+    if (decision.yields) decision.witness = winner.name();
+    return decision;
+  }
   // Once its whole side has stopped, the member goes on as one that has started beside the rival.
   Verdict Rivalled() const {
     const Standing* const rival = ElderRival(own_, survey_);
     if (rival == nullptr || !IsAmongTheLiving()) return std::nullopt;
-    return Decision{kWait,
-                    absl::StrCat("two majorities serve this cluster, and that of ", rival->name(),
-                                 " has served for longer; this side stops, and keeps its data (docs/outage.md)")};
+    return AsYielded(
+        Decision{kWait, absl::StrCat("two majorities serve this cluster, and that of ", rival->name(),
+                                     " has served for longer; this side stops, and keeps its data (docs/outage.md)")},
+        *rival);
   }
 
   // The member has served nobody since its consent, but its log already says that it is the only one.
@@ -224,7 +232,10 @@ class StartRules {
   // Returns true if this side of a fork may be a majority, which has taken writes since the operator's consent.
   bool CouldHaveGoneOn() const {
     const auto on_this_side = absl::c_count_if(own_.voters(), [this](uint64_t id) {
-      return std::ranges::count(fellows_.forked(), id, &Standing::member_id) == 0;
+      const auto is_across = [&](const Standing& other) {
+        return other.member_id() == id && !absl::c_linear_search(fellows_.all(), &other);
+      };
+      return id == own_.member_id() || FindAnswer(is_across) == nullptr;
     });
     return 2 * on_this_side > own_.voters_size();
   }
@@ -242,8 +253,10 @@ class StartRules {
     // A rollback after the fork shows that the operator has accepted this loss already.
     const bool is_accepted = fork.has_value() && leader->rollback_index() >= *fork && !leader->rollback_is_unasked();
     if (!Accepts(token) && (!is_accepted || CouldHaveGoneOn())) {
-      return Decision{kWait, absl::StrCat(why, "; choose the side to keep (docs/outage.md, \"Two sides\"): restart ",
-                                          own_.name(), " with --accept-data-loss=", token, " to give its entries up")};
+      return AsYielded(
+          Decision{kWait, absl::StrCat(why, "; choose the side to keep (docs/outage.md, \"Two sides\"): restart ",
+                                       own_.name(), " with --accept-data-loss=", token, " to give its entries up")},
+          *leader);
     }
     const bool keeps_id = Lists(*leader, own_) && !own_.is_outdated() && !now_.has_lost_vote && !now_.record.leaves();
     if (keeps_id) return Decision{.step = kRepair, .reason = why, .drops_fork = true};
@@ -295,7 +308,7 @@ class StartRules {
     if (!flags_.joins) {
       if (const Standing* const fork =
               FindAnswer([](const Standing& other) { return !other.caller_is_forked().empty(); }))
-        return Decision{kRefuse, fork->caller_is_forked()};
+        return AsYielded({kRefuse, fork->caller_is_forked()}, *fork);
       const Standing* const forced = FindAnswer([this](const Standing& other) {
         return other.caller_is_removed() && (other.has_leader() || Replaces(other));
       });
@@ -310,10 +323,11 @@ class StartRules {
                                             : "the cluster has gone on without this member";
     const std::string token = LossToken(absl::StrCat(heir->founding_id()));
     if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);
-    return Decision{kWait, absl::StrCat(why, ", and may lack writes that ", own_.name(),
-                                        " holds; read them from a copy with --drill, then restart it with "
-                                        "--accept-data-loss=",
-                                        token, " to join anew")};
+    return AsYielded(Decision{kWait, absl::StrCat(why, ", and may lack writes that ", own_.name(),
+                                                  " holds; read them from a copy with --drill, then restart it with "
+                                                  "--accept-data-loss=",
+                                                  token, " to join anew")},
+                     *heir);
   }
   bool Replaces(const Standing& other) const {
     return other.founding_id() != own_.founding_id() &&
@@ -490,6 +504,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_refused_term();
   record->clear_is_superseded();
   record->clear_witness();
+  record->clear_has_yielded();
   *record->mutable_ancestry() = now.own.ancestry();
   CutAncestry(decision.drops_fork ? 0 : now.own.last_index(), record->mutable_ancestry());
   if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);
@@ -511,6 +526,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (has_token && decision.step == kRun && (own.waits() || situation.waited >= kPatienceTimeouts)) EndOutage(record);
   if (decision.is_superseded) record->set_is_superseded(true);
   if (decision.witness.has_value()) record->set_witness(*decision.witness);
+  if (decision.yields) record->set_has_yielded(true);
   if (decision.step == kMarkCopy) record->set_is_copy(true);
   if (decision.step == kLeave) {
     record->set_leaves(true);

@@ -68,6 +68,7 @@ struct Decision {
   bool drops_fork = false;                  // For kRepair: state and log are set aside even if they are sound.
   bool is_superseded = false;               // The member must remember that its cluster has gone on without it.
   std::optional<std::string> witness = {};  // The member must remember this peer, as in Record.
+  bool yields = false;                      // The witness serves on another side.
   // For kRun: the cluster goes on from older copies, so the member owes the unasked rollback with this id. Zero stands
   // for a new id.
   std::optional<uint64_t> unasked_rollback = {};

@@ -80,6 +80,7 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   if (record.has_witness() && standing->waits() && HasState(*standing) && standing->log() == Standing::SOUND) {
     standing->set_is_set_back(true);
     standing->add_noted_members(record.witness());
+    standing->set_has_yielded(record.has_yielded());
   }
   standing->set_is_superseded(record.is_superseded());
   if (record.is_superseded()) standing->clear_is_set_back();
@@ -125,6 +126,8 @@ bool HidesLog(const Standing& member) {
 std::string TroubleOf(const Standing& member) {
   if (member.state() == Standing::UNREADABLE) return absl::StrCat(member.name(), " cannot use its files");
   if (HidesLog(member)) return member.name() + " runs an older version, which does not tell how far its log goes";
+  if (member.is_set_back() && member.has_yielded())
+    return member.name() + " has stopped for another side of its cluster";
   if (member.is_set_back() || member.is_outdated())
     return "the data directory of " + member.name() + " is an older copy";
   std::vector<std::string> parts;

@@ -126,7 +126,8 @@ std::string HowToSettle(const joining::Standing& member) {
 void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string& token_file, WayOut* way) {
   const std::vector<std::string> absent = AbsentMembers(fellows);
   if (const std::vector<std::string> remedies = Remedies(fellows, survey, absent); !remedies.empty()) {
-    const bool is_left_behind = fellows.Newest(&joining::Standing::is_superseded) != nullptr;
+    const bool is_left_behind =
+        fellows.Newest([](const auto& each) { return each.is_superseded() || each.has_yielded(); }) != nullptr;
     way->advice = absl::StrCat(
         absl::StrJoin(remedies, ", and "),
         is_left_behind ? " to go on with the later cluster. To keep the data of the answering members instead, "

@@ -50,8 +50,8 @@ void Lookout::Start(Parts parts) {
       "keel_other_founding_info",
       "1 while a member is missing that has called with the data of another founding. The label member has its ID.",
       [this] {
-        const uint64_t id = of_other_founding_;
-        return Misses(id) ? Metrics::Labels{{"member", HexId(id)}} : Metrics::Labels();
+        const uint64_t id = RefusedId();
+        return id != 0 ? Metrics::Labels{{"member", HexId(id)}} : Metrics::Labels();
       });
   if (config_.drill) return;
   donor_.Offer(data_.store.get(), data_.data_dir->incoming_dir());
@@ -115,10 +115,14 @@ joining::Standing Lookout::StandingFor(const joining::Request& request) const {
   if (own.leads()) own.set_hello(parts_.network->Hello().SerializeAsString());
   own.set_caller_is_removed(std::ranges::binary_search(data_.store->removed_members(), request.member_id()));
   if (raftpb::PeerHello hello; !request.hello().empty() && hello.ParseFromString(request.hello())) {
-    const raftpb::PeerAck ack = parts_.network->Introduce(std::move(hello));
+    const raftpb::PeerAck ack = parts_.network->Introduce(hello);
     DescribeRefusal(ack, &own);
     if (ack.refusal() != raftpb::PeerAck::NONE) has_refused_ = true;
-    if (ack.refusal() == raftpb::PeerAck::OTHER_HISTORY) of_other_founding_ = request.member_id();
+    joining::Ancestry theirs;
+    const bool has_lost_writes = own.caller_is_removed() && hello.beginning() != own.founding_id() &&
+                                 theirs.ParseFromString(hello.ancestry()) && MayHaveForked(own.ancestry(), theirs);
+    if (config_.join.empty() && (has_lost_writes || ack.refusal() == raftpb::PeerAck::OTHER_HISTORY))
+      refused_.Note(request, data_.store->members(), Clock::Real().Now());
   }
   return own;
 }
@@ -135,7 +139,7 @@ absl::Duration Lookout::Step() {
     serves_after_ = milestone.second;
   }
   looked_at_ = absl::ToUnixMicros(absl::Now());
-  if (uint64_t id = of_other_founding_; id != 0 && !Misses(id)) of_other_founding_.compare_exchange_strong(id, 0);
+  RefusedId();  // The record ends even if nobody reads the metric while the member is back.
   if (std::exchange(noted_milestone_, milestone) != milestone || now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
     NoteProgress(config_, data_.identity, *data_.store);
@@ -177,16 +181,19 @@ absl::Duration Lookout::Step() {
 absl::Duration Lookout::SurveyInterval() const {
   if (has_refused_) return 2 * kLookoutPoll;
   const raft::Membership membership = parts_.member->node->status().core.membership;
-  if (std::ranges::any_of(membership.voters, [this](raft::MemberId id) { return Misses(id.value()); }))
+  if (std::ranges::any_of(membership.voters, [this](raft::MemberId id) { return !IsConnected(id.value()); }))
     return kSurveyIntervalForRivals;
   // With --join, the volume of a member that leads alone may be that of another cluster.
   return !config_.join.empty() && parts_.network->connected() == 0 ? kSurveyIntervalAlone : absl::InfiniteDuration();
 }
 
-bool Lookout::Misses(uint64_t member_id) const {
-  return member_id != data_.identity.member_id &&
-         parts_.network->connected_since(raft::MemberId(member_id)) == absl::InfiniteFuture() &&
-         std::ranges::count(data_.store->members(), member_id, &storage::MemberRecord::id) > 0;
+bool Lookout::IsConnected(uint64_t member_id) const {
+  return member_id == data_.identity.member_id ||
+         parts_.network->connected_since(raft::MemberId(member_id)) != absl::InfiniteFuture();
+}
+
+uint64_t Lookout::RefusedId() const {
+  return refused_.Current(data_.store->members(), std::bind_front(&Lookout::IsConnected, this), Clock::Real().Now());
 }
 
 // An observer does not learn which process leads a term, so only the count of starts may show it a fork.

@@ -12,6 +12,7 @@
 #include "server/member/joining/member_joining.h"
 #include "server/member/repair/repairer.h"
 #include "server/member/start/inquiry.h"
+#include "server/member/start/refused_member.h"
 #include "server/member/start/rollback_keeper.h"
 
 namespace keel::server {
@@ -45,7 +46,8 @@ class Lookout {
   absl::Duration Step();
   // Returns the time between the surveys of a member that has a leader.
   absl::Duration SurveyInterval() const;
-  bool Misses(uint64_t member_id) const;
+  bool IsConnected(uint64_t member_id) const;
+  uint64_t RefusedId() const;
   void NoteLeader(bool is_there);
   // Returns true if the leader is an older copy. The member then restarts.
   bool RefusesLeader(const Fellows& fellows) const;
@@ -66,7 +68,7 @@ class Lookout {
   std::atomic<int64_t> serves_since_{0};
   std::atomic<uint64_t> serves_after_{raft::kIndexMax};  // That time holds for the rollback with this index.
   mutable std::atomic<bool> has_refused_{false};         // This member has refused a caller since its last survey.
-  mutable std::atomic<uint64_t> of_other_founding_{0};   // This missing member has called with another founding's data.
+  mutable RefusedMember refused_;
 
   // Only the job uses these.
   absl::Time led_at_;                          // When the member last had a leader, or started.

@@ -237,6 +237,13 @@ class ConsentTest(OutageCase):
         self.put(a)
         self.assertEqual((len(listed(a)), set_aside()), (3, []))
         self.advice("its data is from another founding", a, b)
+        kill(a, b)
+        c.launch()
+        c.set(self.advice(r"(?s)has stopped for another side.*(--recover=\S+)", c)[1])
+        c.stop()
+        self.launch(c)
+        a.launch()
+        self.advice("may hold writes that this cluster lacks", c)
 
     def test_the_advice_joins_one_members_state_with_anothers_damaged_log(self):
         a, b, c = self.launch(*self.static(3))

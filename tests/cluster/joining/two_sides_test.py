@@ -37,6 +37,9 @@ class TwoSidesTest(OutageCase):
         self.serve_unseen(c, *without_notes(a, b))
         for member in a, b:
             self.says(member, "choose the side to keep")
+        c.stop()
+        self.advice(f"(?s)has stopped for another side.*bring back {c.name}", a, b)
+        c.launch()
         self.assertEqual((self.has(c), set_aside()), (True, []))
 
     def test_a_restore_waits_while_a_member_runs_with_later_writes(self):

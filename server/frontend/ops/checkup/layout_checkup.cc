@@ -124,8 +124,8 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
                                      " was refused, because its data is from another founding, restore or recovery; it "
                                      "may hold writes that this cluster lacks"),
                         "keep its data directory until you have chosen a side; --drill serves a copy. To keep this "
-                        "cluster, `member replace` that member; "
-                        "to keep its data, stop the others and start it alone (docs/outage.md, \"Two sides\")"});
+                        "cluster, replace that member, or add it anew; to keep its data, stop the others, start it and "
+                        "ask again (docs/outage.md, \"Two sides\")"});
     break;
   }
   for (const MemberFacts& member : facts.members) {

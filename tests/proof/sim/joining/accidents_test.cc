@@ -119,6 +119,26 @@ TEST(AccidentTest, TwoMachinesAreSetBackAndTheOperatorKeepsTheThird) {
   });
 }
 
+TEST(AccidentTest, AMemberIsRecoveredWhileTheOthersAreOnlyCutOff) {
+  ExpectOnlyTheMistakeBreaks(Mistake::kRivalsServeOn, "one-side-serves", [](Accident& it) {
+    const Host& alone = it.site.hosts[2];
+    for (const size_t other : {0, 1}) it.site.is_cut[2][other] = it.site.is_cut[other][2] = true;
+    it.Pass();
+    it.site.token = it.site.StandingOf(alone).recovery_token();
+    it.Pass();
+    EXPECT_TRUE(it.site.StandingOf(alone).leads());
+    it.site.is_cut = {};
+    it.Pass();
+    Require(alone.member == nullptr, "one-side-serves");
+    it.Power({0, 1}, false);
+    Require(alone.member == nullptr, "a-stopped-side-stays-so");
+    it.Power({0, 1}, true);
+    // The operator gives up the writes that only the recovered member holds.
+    for (const int64_t write : alone.data->state.writes) it.site.acknowledged.erase(write);
+    EXPECT_TRUE(it.person.FollowAdvice());
+  });
+}
+
 TEST(AccidentTest, CopiesOfAllVolumesAreStarted) {
   ExpectOnlyTheMistakeBreaks(Mistake::kCopyIgnoresOriginal, "no-copy-takes-a-seat", [](Accident& it) {
     for (const Host& host : it.site.hosts) it.site.StartCopy(host);

@@ -29,6 +29,7 @@ enum class Mistake : uint8_t {
   kCopyIgnoresOriginal,
   kIgnoresVolumeNote,
   kGivesForkUpUnasked,
+  kRivalsServeOn,
 };
 
 struct Host {
@@ -53,6 +54,7 @@ struct Host {
   std::unique_ptr<Member> member;
   server::Autopilot autopilot{{}};
   SimTime led_at = 0;
+  SimTime serves_since = 0;
   bool is_in_outage = true;
   size_t counted_writes = 0;
   std::map<uint64_t, SimTime> heard_at;  // When each member's link was last up.

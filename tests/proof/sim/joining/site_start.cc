@@ -16,6 +16,7 @@ joining::Standing Site::StandingOf(const Host& host, uint64_t caller) const {
   standing.set_name(host.name);
   standing.set_process(host.process);
   standing.add_peer_urls(host.url);
+  if (host.member != nullptr && mistake_ != Mistake::kRivalsServeOn) standing.set_serves_since(host.serves_since);
   if (host.member != nullptr && !host.data->is_rolled_back && std::ranges::any_of(hosts, [caller](const Host& other) {
         return other.data != nullptr && other.data->member_id == caller && other.data->is_rolled_back;
       })) {
@@ -56,9 +57,12 @@ void Site::Watch(Host& host) {
     host.led_at = world_.now();
     if (host.data->state.applied.term == host.data->hard_state.term) host.record.clear_owed_rollback();
     if (std::exchange(host.is_in_outage, false)) server::EndOutage(&host.record);
-    return Later(host, kRound, [this, &host] { Watch(host); });
+    if (host.serves_since == 0) host.serves_since = world_.now();
+    // A member with a leader looks for rivals about every three seconds.
+    if (!random_.Chance(0.1)) return Later(host, kRound, [this, &host] { Watch(host); });
+  } else {
+    host.is_in_outage = true;
   }
-  host.is_in_outage = true;
   server::Applicant::Round round;
   round.request.set_member_id(host.data->member_id);
   Ask(host, round, [this, &host](const server::Survey& survey) { Judge(host, survey); });
@@ -148,6 +152,7 @@ void Site::Run(Host& host, const server::Decision& decision) {
   host.waits_for.clear();
   host.member = std::make_unique<Member>(&data, &host.record, random_.Next());
   host.led_at = world_.now();
+  host.serves_since = 0;
   host.counted_writes = data.state.writes.size();
   Later(host, kTick, [this, &host] { Tick(host); });
   Watch(host);
