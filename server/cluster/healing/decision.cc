@@ -330,7 +330,7 @@ class StartRules {
                      *heir);
   }
   bool Replaces(const Standing& other) const {
-    return other.founding_id() != own_.founding_id() &&
+    return other.founding_id() != own_.founding_id() && !HasSideYielded(other, survey_) &&
            (absl::c_linear_search(other.former_foundings(), own_.founding_id()) ||
             (other.has_recovery() && other.recovery().founding_id() == own_.founding_id()));
   }

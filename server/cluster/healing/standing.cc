@@ -80,8 +80,8 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   if (record.has_witness() && standing->waits() && HasState(*standing) && standing->log() == Standing::SOUND) {
     standing->set_is_set_back(true);
     standing->add_noted_members(record.witness());
-    standing->set_has_yielded(record.has_yielded());
   }
+  standing->set_has_yielded(record.has_yielded() && !record.is_superseded());
   standing->set_is_superseded(record.is_superseded());
   if (record.is_superseded()) standing->clear_is_set_back();
   if (record.leaves() || record.is_copy()) standing->set_is_outside(true);
@@ -138,6 +138,11 @@ std::string TroubleOf(const Standing& member) {
                                  condition == Standing::MISSING ? " is missing" : " is damaged"));
   }
   return absl::StrJoin(parts, ", and ");
+}
+
+bool HasSideYielded(const Standing& member, const Survey& survey) {
+  const Fellows side(member, survey);
+  return side.Newest(&Standing::has_yielded) != nullptr && side.Newest(&Standing::leads) == nullptr;
 }
 
 uint64_t ForeignCluster(const Standing& own, const Survey& survey) {

@@ -57,6 +57,9 @@ bool HidesLog(const joining::Standing& member);
 // Names the parts that are not sound, as in "the log of n2 is missing". It names no files, so anybody may see it.
 std::string TroubleOf(const joining::Standing& member);
 
+// Returns true if the member's side has stopped for another one. Its recovery then replaces no founding.
+bool HasSideYielded(const joining::Standing& member, const Survey& survey);
+
 // Returns the id of the cluster that serves where `own` has looked for its peers in vain, or zero.
 uint64_t ForeignCluster(const joining::Standing& own, const Survey& survey);
 

@@ -208,8 +208,8 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
 }  // namespace
 
 std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
-  const bool is_overtaken = std::ranges::any_of(survey.answers, [&own](const joining::Standing& other) {
-    return other.cluster_id() == own.cluster_id() &&
+  const bool is_overtaken = std::ranges::any_of(survey.answers, [&](const joining::Standing& other) {
+    return other.cluster_id() == own.cluster_id() && !HasSideYielded(other, survey) &&
            (other.has_leader() || absl::c_linear_search(other.former_foundings(), own.founding_id()));
   });
   const bool is_being_founded = AwaitsAdmission(own) && HasState(own);
