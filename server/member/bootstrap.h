@@ -17,6 +17,7 @@
 #include "absl/status/statusor.h"
 #include "raft/core.h"
 #include "server/cluster/founding/founding_file.h"
+#include "server/cluster/healing/rivals.h"
 #include "server/cluster/peer/peer_network.h"
 #include "server/member/config.h"
 #include "server/member/joining/join_file.h"
@@ -65,6 +66,7 @@ struct Bootstrapped {
   bool is_forced = false;  // This start has made the member the only one.
   StartDamage damage;
   std::string gone_back;  // Says why the cluster lacks writes that it had before this start. It names no files.
+  Tenure tenure = {};  // That of the running members which this one rejoins.
 
   // The log may be shorter than the peers remember it, and this member has taken that into account.
   bool KnowsOfLoss() const { return initial.hard_state.abstains || damage.is_accepted; }

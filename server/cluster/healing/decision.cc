@@ -178,16 +178,34 @@ class StartRules {
   }
 
   // A side that can be a majority would otherwise take over at the other one's next restart, or fork again at the next
-  // partition.
+  // partition. It may take over from one that is newer and has fewer entries, such as old machines that have booted
+  // first.
   Decision AsYielded(Decision decision, const Standing& winner) const {
-    decision.yields = CouldHaveGoneOn();
+    const bool is_elder =
+        TenureOf(Fellows(winner, survey_)).since < std::max(own_.serves_since(), now_.record.started_at());
+    decision.yields = CouldHaveGoneOn() && (is_elder || winner.last_index() >= own_.last_index());
     if (decision.yields) decision.witness = winner.name();
     return decision;
+  }
+  Decision AwaitChoice(const std::string& why, const std::string& token, const Standing& winner) const {
+    const std::string& longer = winner.last_index() >= own_.last_index() ? winner.name() : own_.name();
+    return AsYielded(
+        {kWait,
+         absl::StrCat(why, "; ", longer,
+                      " has the longer log; choose the side to keep (docs/outage.md, \"Two sides\"): stop the side of ",
+                      winner.name(), " and ask again, or restart ", own_.name(), " with --accept-data-loss=", token,
+                      " to give its entries up")},
+        winner);
+  }
+  // A member that wakes from a pause believes in its leader for a while.
+  bool IsAlive(const Standing& rival) const {
+    return now_.rivalled >= kPatienceTimeouts || own_.has_yielded() ||
+           Fellows(rival, survey_).CanElect(&Standing::has_leader);
   }
   // Once its whole side has stopped, the member goes on as one that has started beside the rival.
   Verdict Rivalled() const {
     const Standing* const rival = ElderRival(own_, survey_);
-    if (rival == nullptr || !IsAmongTheLiving()) return std::nullopt;
+    if (rival == nullptr || !IsAmongTheLiving() || !IsAlive(*rival)) return std::nullopt;
     return AsYielded(
         Decision{kWait, absl::StrCat("two majorities serve this cluster, and that of ", rival->name(),
                                      " has served for longer; this side stops, and keeps its data (docs/outage.md)")},
@@ -247,16 +265,13 @@ class StartRules {
                                 ? absl::StrCat(own_.name(), " has missed over ", kAncestryTermsMax,
                                                " elections, so nobody can tell whether the cluster has kept its "
                                                "entries; it has unless a majority was started on older copies")
-                                : absl::StrCat("the cluster has gone on from older data, and lacks entries that ",
+                                : absl::StrCat("the cluster has gone on from other data, and lacks entries that ",
                                                own_.name(), " has committed");
     const std::string token = LossToken(absl::StrCat(own_.last_term(), "/", own_.last_index()));
     // A rollback after the fork shows that the operator has accepted this loss already.
     const bool is_accepted = fork.has_value() && leader->rollback_index() >= *fork && !leader->rollback_is_unasked();
     if (!Accepts(token) && (!is_accepted || CouldHaveGoneOn())) {
-      return AsYielded(
-          Decision{kWait, absl::StrCat(why, "; choose the side to keep (docs/outage.md, \"Two sides\"): restart ",
-                                       own_.name(), " with --accept-data-loss=", token, " to give its entries up")},
-          *leader);
+      return AwaitChoice(why, token, *leader);
     }
     const bool keeps_id = Lists(*leader, own_) && !own_.is_outdated() && !now_.has_lost_vote && !now_.record.leaves();
     if (keeps_id) return Decision{.step = kRepair, .reason = why, .drops_fork = true};
@@ -314,7 +329,9 @@ class StartRules {
       });
       return forced != nullptr ? Verdict(Decision{kRetire}) : std::nullopt;
     }
-    const bool is_outnumbered = !fellows_.CanElect(CanVote) || (own_.waits() && IsOnlyVoter(own_));
+    const Standing* const rival = ElderRival(own_, survey_);
+    const bool is_outnumbered =
+        !fellows_.CanElect(CanVote) || (own_.waits() && IsOnlyVoter(own_)) || (rival != nullptr && IsAlive(*rival));
     const Standing* const heir = FindAnswer([&](const Standing& other) {
       return Replaces(other) || (other.leads() && other.founding_id() != own_.founding_id() && is_outnumbered);
     });
@@ -323,11 +340,7 @@ class StartRules {
                                             : "the cluster has gone on without this member";
     const std::string token = LossToken(absl::StrCat(heir->founding_id()));
     if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);
-    return AsYielded(Decision{kWait, absl::StrCat(why, ", and may lack writes that ", own_.name(),
-                                                  " holds; read them from a copy with --drill, then restart it with "
-                                                  "--accept-data-loss=",
-                                                  token, " to join anew")},
-                     *heir);
+    return AwaitChoice(absl::StrCat(why, ", and may lack writes that ", own_.name(), " holds"), token, *heir);
   }
   bool Replaces(const Standing& other) const {
     return other.founding_id() != own_.founding_id() && !HasSideYielded(other, survey_) &&

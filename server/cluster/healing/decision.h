@@ -41,6 +41,7 @@ struct Situation {
   bool has_had_data = false;  // This process has seen a member in the directory.
   bool has_served = false;    // The member runs, and has been up to date with a leader since its start.
   double waited = 0;          // For how many election timeouts the member has been starting, or without a leader.
+  double rivalled = 0;        // For how many of them each survey has shown an ElderRival().
   StartFlags flags;
 };
 

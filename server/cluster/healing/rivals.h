@@ -8,7 +8,16 @@
 
 namespace keel::server {
 
-// Returns the leader of a side to which that of `own` has to yield, or null.
+// Says since when a side serves. A starting member takes it over from its side, so it outlasts a rolling restart.
+struct Tenure {
+  static constexpr int64_t kNever = INT64_MAX;
+
+  int64_t since = kNever;       // As Standing.serves_since.
+  uint64_t rollback_index = 0;  // A later rollback ends it.
+};
+Tenure TenureOf(const Fellows& side);
+
+// Returns a member that has a leader, and whose side has served for longer than that of `own`, or null.
 const joining::Standing* ElderRival(const joining::Standing& own, const Survey& survey);
 
 }  // namespace keel::server

@@ -130,7 +130,7 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
         fellows.Newest([](const auto& each) { return each.is_superseded() || each.has_yielded(); }) != nullptr;
     way->advice = absl::StrCat(
         absl::StrJoin(remedies, ", and "),
-        is_left_behind ? " to go on with the later cluster. To keep the data of the answering members instead, "
+        is_left_behind ? " to go on with the other side. To keep the data of the answering members instead, "
                        : ", which loses nothing. If that is impossible, ");
   }
   const joining::Standing& archivist =

@@ -247,6 +247,7 @@ class Lobby {
       if (!member.store->bootstrapped()) AddPeersOf(*fellow, member.identity.member_id, &member.peers);
     }
     if (decision.step == kRun && !decision.accepts_loss) {
+      if (situation.own.voters_size() > 1) member.tenure = TenureOf(fellows);
       member.known_commit = fellows.KnownCommit();
       RecallCommit(situation.own.ancestry(), &member.initial);
     }

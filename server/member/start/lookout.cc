@@ -56,6 +56,10 @@ void Lookout::Start(Parts parts) {
   if (config_.drill) return;
   donor_.Offer(data_.store.get(), data_.data_dir->incoming_dir());
   looked_at_ = absl::ToUnixMicros(absl::Now());
+  if (data_.tenure.since != Tenure::kNever) {
+    serves_since_ = data_.tenure.since;
+    serves_after_ = data_.tenure.rollback_index;
+  }
   is_running_ = true;
   noted_at_ = led_at_ = Clock::Real().Now();
   job_.Start(kLookoutPoll);
@@ -134,7 +138,7 @@ absl::Duration Lookout::Step() {
   }
   const absl::Time now = Clock::Real().Now();
   const std::pair milestone(parts_.member->HasCaughtUp(), LayoutOf(*data_.store).rollback().index());
-  if (milestone.first && noted_milestone_ != milestone) {
+  if (milestone.first && serves_after_ != milestone.second) {
     serves_since_ = looked_at_.load();
     serves_after_ = milestone.second;
   }
@@ -161,7 +165,12 @@ absl::Duration Lookout::Step() {
   const raftpb::PeerHello hello = parts_.network->Hello();
   const Survey survey = inquiry_.Ask(before, &hello);
   if (!is_running_) return Job::kUntilWoken;  // Stop() has cut the survey short.
-  const Situation situation = current();
+  Situation situation = current();
+  const absl::Time answered_at = Clock::Real().Now();
+  rivalled_since_ =
+      ElderRival(situation.own, survey) != nullptr ? std::min(rivalled_since_, answered_at) : absl::InfiniteFuture();
+  situation.rivalled =
+      std::max(0.0, absl::FDivDuration(now - rivalled_since_, absl::Milliseconds(config_.election_ms)));
   const Fellows fellows(situation.own, survey);
   LearnAddresses(fellows);
   NoteLeader(std::ranges::any_of(fellows.all(), &joining::Standing::has_leader));
@@ -179,7 +188,7 @@ absl::Duration Lookout::Step() {
 }
 
 absl::Duration Lookout::SurveyInterval() const {
-  if (has_refused_) return 2 * kLookoutPoll;
+  if (has_refused_ || rivalled_since_ != absl::InfiniteFuture()) return 2 * kLookoutPoll;
   const raft::Membership membership = parts_.member->node->status().core.membership;
   if (std::ranges::any_of(membership.voters, [this](raft::MemberId id) { return !IsConnected(id.value()); }))
     return kSurveyIntervalForRivals;

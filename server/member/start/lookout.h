@@ -76,6 +76,7 @@ class Lookout {
   absl::Time noted_at_;
   bool is_in_outage_ = true;  // The current recovery token may have been advised.
   absl::Time surveyed_at_ = absl::InfinitePast();
+  absl::Time rivalled_since_ = absl::InfiniteFuture();
   Job job_{"lookout", [this] { return Step(); }};
 };
 

@@ -8,24 +8,62 @@ from older_copies_test import copy, without_notes
 from outage_test import QUICK, OutageCase, kill, set_aside
 
 
+def send(number, *members):
+    for member in members:
+        member.process.send_signal(number)
+
+
 class TwoSidesTest(OutageCase):
+    def recover(self, member):
+        member.set(self.advice(r"--recover=\S+", member)[0])
+        member.stop()
+        self.launch(member)
+        self.put(member, "recovered")
+
     def serve_unseen(self, paused, *others):
-        paused.process.send_signal(signal.SIGSTOP)
+        send(signal.SIGSTOP, paused)
         self.launch(*others)
         self.put(others[0], "other side")
-        paused.process.send_signal(signal.SIGCONT)
+        send(signal.SIGCONT, paused)
 
     def test_a_former_majority_that_has_started_unseen_stops_and_keeps_its_writes(self):
         a, b, c = self.launch(*self.members(3, *QUICK))
         kill(a, b)
-        c.set(self.advice(r"--recover=\S+", c)[0])
-        c.stop()
-        self.launch(c)
+        self.recover(c)
         self.put(c)
         self.serve_unseen(c, a, b)
         for member in a, b:
             self.says(member, "--accept-data-loss=")
         self.assertEqual((self.has(c), set_aside()), (True, []))
+
+    def test_a_cut_off_majority_outranks_a_token_also_after_restarts(self):
+        a, b, c = self.launch(*self.members(3, *QUICK))
+        send(signal.SIGSTOP, a, b)
+        self.recover(c)
+        send(signal.SIGSTOP, c)
+        send(signal.SIGCONT, a, b)
+        self.put(a)
+        for member in a, b:
+            kill(member)
+            self.launch(member)
+        send(signal.SIGCONT, c)
+        self.says(c, "choose the side to keep")
+        kill(a, b)
+        self.launch(a, b)
+        self.assertTrue(self.has(a))
+
+    def test_given_up_members_that_start_first_cost_no_token(self):
+        a, b, c = self.launch(*self.members(3, *QUICK))
+        kill(a, b)
+        self.recover(c)
+        for _ in range(50):
+            self.put(c)
+        kill(c)
+        self.launch(a, b)
+        c.launch()
+        self.advice("n11 has the longer log.*stop the side of", c)
+        kill(a, b)
+        self.assertTrue(self.has(c))
 
     def test_copies_from_before_a_shrink_stop_when_they_meet_the_cluster(self):
         a, b, c = self.launch(*self.static(3))

@@ -73,7 +73,7 @@ void Site::Judge(Host& host, const server::Survey& survey) {
   server::Decision decision = server::Decide(situation, survey);
   if (mistake_ == Mistake::kRepairsWithoutLeader && situation.own.log() == joining::Standing::MISSING)
     decision = {Step::kRepair};
-  if (decision.reason.find("from older data") != std::string::npos) {
+  if (decision.reason.find("from other data") != std::string::npos) {
     Require(lossy_foundings_.contains(host.data->founding_id), "no-fork-unasked");
     if (mistake_ == Mistake::kGivesForkUpUnasked) decision = {.step = Step::kRepair, .drops_fork = true};
   }

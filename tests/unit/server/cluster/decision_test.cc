@@ -84,6 +84,9 @@ TEST_F(DecisionTest, ASideYieldsOnlyToAnElderMajorityWithOneOfItsMembers) {
   rival.set_has_leader(true);
   rival.set_serves_since(10);
   EXPECT_EQ(Next(), kRun) << "the rival has no followers";
+  now_.rivalled = kPatienceTimeouts;
+  EXPECT_EQ(Next(), kWait) << "its followers are only out of reach";
+  now_.rivalled = 0;
   rival.clear_voters();
   rival.add_voters(3);
   EXPECT_EQ(Next(), kWait);
