@@ -222,7 +222,7 @@ void HostView::Recall(const HostChange& change, absl::Time until) {
   check->second.doubt = until - change.at;
 }
 
-void HostView::TrustRecalled(const consulpb::NodeState& state, bool is_rolled_back) {
+void HostView::TrustMemory(const consulpb::NodeState& state, bool is_rolled_back) {
   for (const consulpb::Registration& record : state.records()) {
     for (const consulpb::Check& listed : record.checks()) {
       if (!is_rolled_back) recalled_.erase(listed.id());
@@ -231,6 +231,8 @@ void HostView::TrustRecalled(const consulpb::NodeState& state, bool is_rolled_ba
   for (const std::string& id : std::exchange(recalled_, {})) {
     if (const auto check = checks_.find(id); check != checks_.end()) check->second.is_reported = true;
   }
+  if (!is_rolled_back || !has_followed_) return;
+  for (auto& [id, check] : checks_) check.is_reported |= check.record.health() == consulpb::CRITICAL;
 }
 
 consulpb::NodeState HostView::ProbedChecks() const {
@@ -306,7 +308,7 @@ void HostView::Apply(const HostChange& change) {
 }
 
 void HostView::Follow(const consulpb::NodeState& state, const std::set<std::string>& incomplete, absl::Time now) {
-  is_complete_ = true;
+  is_complete_ = has_followed_ = true;
   auto instances = std::exchange(instances_, {});
   auto checks = checks_;
   std::erase_if(checks_, [&incomplete](const auto& each) {

@@ -38,8 +38,8 @@ class HostView {
   void Apply(const HostChange& change);
   // Applies a stored change. A later heartbeat may have followed it until `until`, so the catalog's status wins.
   void Recall(const HostChange& change, absl::Time until);
-  // Lets the stored status of a check win after all, if the catalog has gone back or lacks the check.
-  void TrustRecalled(const consulpb::NodeState& state, bool is_rolled_back);
+  // Lets the status that the agent remembers of a check win, if the catalog has gone back or lacks the check.
+  void TrustMemory(const consulpb::NodeState& state, bool is_rolled_back);
   // Applies a change that the cluster has not seen, unless it touches what another token has registered.
   void Anticipate(const HostChange& change);
   void NoteProbe(const std::string& id, consulpb::Health health, const std::string& output);
@@ -69,6 +69,7 @@ class HostView {
 
   std::string node_;
   bool is_complete_;
+  bool has_followed_ = false;  // Until then, a check may be critical only because the agent lacks its status.
   std::map<std::string, Known<consulpb::Registration>> instances_;
   Checks checks_;
   std::set<std::string> recalled_;  // The catalog has not yet been asked for the status of these checks.

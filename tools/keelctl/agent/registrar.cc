@@ -253,8 +253,7 @@ std::vector<HostChange> Registrar::Wanted() {
 
 bool Registrar::HasRemoved(const std::string& instance) {
   absl::MutexLock lock(&mu_);
-  return std::ranges::any_of(wanted_.removals(),
-                             [&](const HostChange& each) { return each.is_instance && each.instance == instance; });
+  return wanted_.HasRemoved(instance);
 }
 
 void Registrar::BeginFiles() {
@@ -349,7 +348,7 @@ server::HttpResponse Registrar::RestoreBefore(const Waiting& waiting) {
   consulpb::NodeState state;
   if (answer.status != 200 || !state.ParseFromString(answer.body)) return answer;
   absl::ReleasableMutexLock lock(&mu_);
-  confirmed_.TrustRecalled(state, state.rollback_revision() != wanted_.rollback_revision());
+  confirmed_.TrustMemory(state, state.rollback_revision() != wanted_.rollback_revision());
   const std::vector<server::HttpRequest> repairs =
       WantedState(wanted_).Repairs(state, incomplete_, Clock::Real().Now());
   lock.Release();
@@ -409,8 +408,8 @@ bool Registrar::SendFirst() {
     return false;
   }
   if (is_late && answer.status != 200)
-    say_(absl::StrCat(change.request.path, " (", change.instance,
-                      ") has waited through an outage, and is refused now: ", answer.body.substr(0, 500)));
+    say_(absl::StrCat(change.request.path, change.instance.empty() ? "" : " (" + change.instance + ")",
+                      " has waited through an outage, and is refused now: ", answer.body.substr(0, 500)));
   const bool is_from_file = !change.file.empty();
   const bool is_heartbeat = change.is_heartbeat();
   server::HttpDone done;
@@ -468,7 +467,7 @@ bool Registrar::RepairOnce() {
     is_unserved_ = false;
     if (awaits_files_ || HasBacklog()) return false;
     const bool is_rolled_back = state.rollback_revision() != wanted_.rollback_revision();
-    confirmed_.TrustRecalled(state, is_rolled_back);
+    confirmed_.TrustMemory(state, is_rolled_back);
     repairs = wanted_.Repairs(state, incomplete_, Clock::Real().Now());
     strays = strays_.Find(state, wanted_, left_out_, Clock::Real().Now());
     if (repairs.empty() && strays.empty()) confirmed_.Follow(state, incomplete_, absl::Now());

@@ -24,6 +24,12 @@ int RepairRank(const HostChange& change) {
   return change.is_instance ? 1 : 2;
 }
 
+// The new token may have no right to replace the removed instance, if a rollback brings that back.
+bool HandsOver(const HostChange& removal, const HostChange& next) {
+  const std::string former = CredentialOf(removal.request);
+  return !next.removes && !former.empty() && former != CredentialOf(next.request);
+}
+
 }  // namespace
 
 server::HttpRequest OwnRemoval(const std::string& id, bool is_instance) {
@@ -60,6 +66,18 @@ bool WantedState::HasOtherChecks(const HostChange& registration) const {
   });
 }
 
+const HostChange* WantedState::LastRegistration(const std::string& instance) const {
+  const auto last = std::find_if(wanted_.rbegin(), wanted_.rend(),
+                                 [&](const HostChange& each) { return each.is_instance && each.instance == instance; });
+  return last == wanted_.rend() ? nullptr : &*last;
+}
+
+bool WantedState::HasRemoved(const std::string& instance) const {
+  return LastRegistration(instance) == nullptr && std::ranges::any_of(removals_, [&](const HostChange& each) {
+           return each.is_instance && each.instance == instance;
+         });
+}
+
 void WantedState::NoteRemoval(const HostChange& change) {
   if (change.Bytes() <= kRemovalBytesMax) removals_.push_back(change);
   if (removals_.size() > kRemovalsMax) removals_.pop_front();
@@ -68,7 +86,7 @@ void WantedState::NoteRemoval(const HostChange& change) {
 void WantedState::Note(const HostChange& change) {
   if (change.is_heartbeat()) return;
   std::erase_if(removals_, [&change](const HostChange& old) {
-    if (old.is_instance) return change.is_instance && change.instance == old.instance;
+    if (old.is_instance) return change.is_instance && change.instance == old.instance && !HandsOver(old, change);
     return std::ranges::includes(change.checks, old.checks);
   });
   if (change.removes) NoteRemoval(change);
@@ -120,9 +138,12 @@ void WantedState::ForgetReaped(const consulpb::NodeState& state, absl::Time now)
         failing_since_[record.id()] = known.empty() ? now : known.mapped();
     }
   }
-  std::erase_if(wanted_, [&](const HostChange& each) {
-    return gone.contains(each.instance) && now - gone.at(each.instance) >= kReapedAfter;
-  });
+  for (const auto& [id, since] : gone) {
+    if (id.empty() || now - since < kReapedAfter) continue;
+    if (const auto removal = HostChange::Of(OwnRemoval(id, /*is_instance=*/true), state.records(0).node(), now);
+        removal.ok())
+      Note(*removal);
+  }
 }
 
 std::vector<server::HttpRequest> WantedState::RepeatRemovals(const Origins& instances, const Origins& checks,
@@ -132,6 +153,8 @@ std::vector<server::HttpRequest> WantedState::RepeatRemovals(const Origins& inst
     const Origins& listed = each.is_instance ? instances : checks;
     const auto found = listed.find(each.is_instance ? each.instance : *each.checks.begin());
     if (found == listed.end()) return false;
+    const HostChange* const heir = each.is_instance ? LastRegistration(each.instance) : nullptr;
+    if (heir != nullptr && (!is_rolled_back || OriginOf(*heir) == found->second)) return false;
     // Without a rollback, a listed id is a new registration by another caller, so the old removal is forgotten.
     if (!is_rolled_back) return true;
     requests.push_back(OwnRemoval(found->first, each.is_instance));
@@ -144,7 +167,7 @@ std::vector<server::HttpRequest> WantedState::Repairs(const consulpb::NodeState&
                                                       const std::set<std::string>& incomplete, absl::Time now) {
   // What a rollback has taken away has not ended by right.
   const bool is_rolled_back = state.rollback_revision() != rollback_revision_;
-  if (is_rolled_back) failing_since_.clear();
+  if (std::exchange(listed_rollback_, state.rollback_revision()) != state.rollback_revision()) failing_since_.clear();
   ForgetReaped(state, now);
   Origins instances;
   Origins checks;

@@ -39,8 +39,9 @@ class WantedState {
   // Returns whether the instance has checks that this registration of it does not bring along.
   bool HasOtherChecks(const HostChange& registration) const;
   const std::vector<HostChange>& changes() const { return wanted_; }
-  // These are the latest removals that no registration has followed.
+  // These are the latest removals that no registration has followed, or only one with another token.
   const std::deque<HostChange>& removals() const { return removals_; }
+  bool HasRemoved(const std::string& instance) const;
   // The catalog has been as the host wants it after the restore or recovery at this revision.
   int64_t rollback_revision() const { return rollback_revision_; }
 
@@ -54,12 +55,15 @@ class WantedState {
   using Origins = std::map<std::string, std::string>;  // By id.
 
   void NoteRemoval(const HostChange& change);
+  // Returns null if the instance is not wanted.
+  const HostChange* LastRegistration(const std::string& instance) const;
   void ForgetReaped(const consulpb::NodeState& state, absl::Time now);
   // Returns the requests that repeat the removals which a rollback has undone.
   std::vector<server::HttpRequest> RepeatRemovals(const Origins& instances, const Origins& checks, bool is_rolled_back);
 
   const bool is_stored_;
   int64_t rollback_revision_;
+  int64_t listed_rollback_ = 0;  // That of the last listing, even if the cluster refuses some repair.
   std::deque<HostChange> removals_;
   // The node's checks come first, then the instances from old to new, and then their checks.
   std::vector<HostChange> wanted_;
