@@ -492,7 +492,8 @@ class ServerImpl final : public Server {
     KEEL_LOG_WARN("the member has been permanently removed from the cluster",
                   {{"local-member-id", absl::StrCat(absl::Hex(data_.identity.member_id))},
                    {"cluster-id", absl::StrCat(absl::Hex(data_.identity.cluster_id))},
-                   {"data-dir", data_.data_dir->path()}});
+                   {"data-dir", data_.data_dir->path()},
+                   {"error", std::string(RemovedError(data_.identity.member_id).message())}});
     if (removed) removed();
   }
 

@@ -450,7 +450,7 @@ const Flag kFlags[] = {
     {.name = "form-empty",
      .kind = kBool,
      .default_text = "false",
-     .help = "Form an empty cluster even if --archive-dir holds an earlier one.",
+     .help = "Form an empty cluster even if --archive-dir or an absent member may hold an earlier one.",
      .set = SetBool<&Config::form_empty>},
     {.name = "zone", .help = "Name of this member's failure zone.", .set = SetText<&Config::zone>},
     {.name = "leader-zones",

@@ -183,7 +183,8 @@ class StartRules {
   Decision AsYielded(Decision decision, const Standing& winner) const {
     const bool is_elder =
         TenureOf(Fellows(winner, survey_)).since < std::max(own_.serves_since(), now_.record.started_at());
-    decision.yields = CouldHaveGoneOn() && (is_elder || winner.last_index() >= own_.last_index());
+    decision.yields =
+        CouldHaveGoneOn() && (IsAlive(winner) || HasWaited()) && (is_elder || winner.last_index() >= own_.last_index());
     if (decision.yields) decision.witness = winner.name();
     return decision;
   }
@@ -270,9 +271,7 @@ class StartRules {
     const std::string token = LossToken(absl::StrCat(own_.last_term(), "/", own_.last_index()));
     // A rollback after the fork shows that the operator has accepted this loss already.
     const bool is_accepted = fork.has_value() && leader->rollback_index() >= *fork && !leader->rollback_is_unasked();
-    if (!Accepts(token) && (!is_accepted || CouldHaveGoneOn())) {
-      return AwaitChoice(why, token, *leader);
-    }
+    if (!Accepts(token) && (!is_accepted || CouldHaveGoneOn())) return AwaitChoice(why, token, *leader);
     const bool keeps_id = Lists(*leader, own_) && !own_.is_outdated() && !now_.has_lost_vote && !now_.record.leaves();
     if (keeps_id) return Decision{.step = kRepair, .reason = why, .drops_fork = true};
     return flags_.joins ? JoinAnew(why) : Decision{kRefuse, absl::StrCat(why, ". ", storage::kLostMemberAdvice)};

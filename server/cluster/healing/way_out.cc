@@ -17,7 +17,8 @@ constexpr char kRestoreSection[] = "(docs/outage.md, step 4)";
 std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, std::vector<std::string> absent) {
   std::vector<std::string> remedies;
   for (const joining::Standing& other : survey.answers) {
-    if (std::erase(absent, other.name()) > 0) remedies.push_back("start " + other.name() + " on its latest directory");
+    if (std::erase(absent, other.name()) > 0 && !other.has_yielded())
+      remedies.push_back("start " + other.name() + " on its latest directory");
   }
   if (!absent.empty())
     remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", "), " with the latest data"));
@@ -186,6 +187,7 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
   }
   for (const joining::Standing& other : survey.answers) {
     if (!HasState(other) || other.is_outside() || !names.insert(other.name()).second) continue;
+    if (other.has_yielded()) continue;
     if (own.is_set_back() && !other.is_set_back()) return std::nullopt;  // The other one has the later data.
     troubles.insert(absl::StrCat("; ", other.name(), " has the data of another cluster than ", own.name(),
                                  ", so stop it unless that is the one to keep"));

@@ -64,7 +64,7 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
-       << note.has_served << "\n";
+       << note.has_served << " " << note.was_emptied << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -109,7 +109,7 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   VolumeNote note{.path = VolumeNotePath(*folder, config)};
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
-      note.was_forced >> note.started_at >> note.restored_revision >> note.has_served;
+      note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied;
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;
@@ -124,6 +124,9 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   note.started_at = started_at;
   const std::optional<VolumeNote> former = ReadVolumeNote(config);
   note.has_served = former.has_value() && former->directory_id == note.directory_id && former->has_served;
+  note.was_emptied = former.has_value() && former->cluster_id == note.cluster_id && !note.has_served &&
+                     (former->has_served || former->was_emptied) && store.applied().index <= 1 &&
+                     store.current_revision().value() <= 1;
   DescribeProgress(store, &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);
@@ -140,6 +143,7 @@ void NoteProgress(const Config& config, const storage::MemberIdentity& identity,
   if (!note.has_value() || note->directory_id != identity.directory_id || note->applied_index == store.applied().index)
     return;
   note->has_served = true;
+  note->was_emptied = false;
   DescribeProgress(store, &*note);
   WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
 }

@@ -29,6 +29,7 @@ struct VolumeNote {
   int64_t started_at = 0;             // As in joining::Record.
   int64_t restored_revision = 0;      // It is the revision at `applied_index` if the cluster has ever had a rollback.
   bool has_served = false;            // The directory has applied an entry here, in any of its runs.
+  bool was_emptied = false;           // The directory is still blank, and another one has served its cluster here.
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
   std::vector<std::string> members = {};
 };

@@ -73,7 +73,7 @@ class FoundingTest : public MemberChangeTest {
 };
 
 TEST_F(FoundingTest, OneEmptyVolumeForksNoHistory) {
-  Prepare(3);
+  Prepare(3, {"--form-empty"});
   Serve({0, 1});
   EXPECT_THAT(LogOf(1), ::testing::ContainsRegex("founded the cluster without[^\n]*\"silent\":\"n3\""));
   Put(0, "first");

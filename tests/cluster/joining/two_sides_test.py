@@ -97,7 +97,24 @@ class TwoSidesTest(OutageCase):
         c.stop()
         self.assertEqual((self.has(a, "saved"), self.has(a)), (True, False))
         self.refuses(c, "two clusters")
-        self.advice("may hold writes that this cluster lacks", a, b)
+        self.advice("(?s)takes no part.*may hold writes that this cluster lacks", a, b)
+
+    def test_emptied_members_wait_for_the_one_that_may_have_the_data(self):
+        a, b, c = members = self.launch(*self.static(3))
+        self.put(c)
+        for member in members:
+            member.stop()
+        lose(a, b)
+        a.launch()
+        self.says(a, "is empty now")
+        kill(a)
+        a.launch()
+        b.set("--form-empty")
+        b.launch()
+        self.says(b, "a founding needs 3")
+        c.launch()
+        self.recover(c)
+        self.assertTrue(self.has(c))
 
     def test_emptied_members_found_no_cluster_over_their_archive(self):
         a, b, c = members = self.static(3, "--archive-dir=archive", "--archive-interval=100ms")

@@ -197,7 +197,10 @@ class Examination {
           "it a new --data-dir; if they are right, see whether the members reach each other there");
     }
     for (const MemberFacts& member : facts_.members) {
-      if (member.endpoint.empty()) {
+      if (member.endpoint.empty() && RefusedMemberOf(facts_) == absl::StrCat(absl::Hex(member.id))) {
+        Say(Severity::kWarning, "members", absl::StrCat("member ", member.name, " takes no part"),
+            "follow the finding on clusters");
+      } else if (member.endpoint.empty()) {
         Say(Severity::kWarning, "members", absl::StrCat("member ", member.name, " has been added but never started"),
             absl::StrCat("start it with the environment that `member add` printed, or `member remove` it",
                          Votes(member) ? ": it counts for the quorum" : "; it has no vote before it has caught up"));

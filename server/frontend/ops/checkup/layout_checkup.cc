@@ -58,6 +58,13 @@ void ExamineZones(const std::vector<const MemberFacts*>& voters, std::vector<Fin
 
 std::string WhyWaiting(const MemberFacts& member) { return InfoOf(member, "keel_member_waiting_info")["reason"]; }
 
+std::string RefusedMemberOf(const ClusterFacts& facts) {
+  for (const MemberFacts& member : facts.members) {
+    if (std::string id = InfoOf(member, "keel_other_founding_info")["member"]; !id.empty()) return id;
+  }
+  return "";
+}
+
 // Each member weighs all that it reaches (server/cluster/healing/way_out.h), so the one that reaches most knows best.
 std::vector<Finding> ExamineRecovery(const ClusterFacts& facts) {
   const auto heard_by = [](MetricsPage::Labels& advice) -> std::set<std::string> {
@@ -116,9 +123,7 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
          "latest directories (docs/outage.md); otherwise this finding ends an hour after the start"});
     break;
   }
-  for (const MemberFacts& member : facts.members) {
-    const std::string id = InfoOf(member, "keel_other_founding_info")["member"];
-    if (id.empty()) continue;
+  if (const std::string id = RefusedMemberOf(facts); !id.empty()) {
     findings.push_back({Severity::kProblem, "clusters",
                         absl::StrCat("member ", id,
                                      " was refused, because its data is from another founding, restore or recovery; it "
@@ -126,7 +131,6 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
                         "keep its data directory until you have chosen a side; --drill serves a copy. To keep this "
                         "cluster, replace that member, or add it anew; to keep its data, stop the others, start it and "
                         "ask again (docs/outage.md, \"Two sides\")"});
-    break;
   }
   for (const MemberFacts& member : facts.members) {
     if (!member.metrics.ok() || member.metrics->Sum("keel_former_data_directories") == 0) continue;

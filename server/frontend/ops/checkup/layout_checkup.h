@@ -10,6 +10,9 @@ namespace keel {
 // Returns why the member waits before its start, or an empty string.
 std::string WhyWaiting(const MemberFacts& member);
 
+// Returns the ID in hex of a member that was refused for its data from another founding, or an empty string.
+std::string RefusedMemberOf(const ClusterFacts& facts);
+
 // If a cluster with --join has lost its quorum, names the member with the newest log and the command that recovers.
 std::vector<Finding> ExamineRecovery(const ClusterFacts& facts);
 
