@@ -58,6 +58,9 @@ void CatalogCall::Heartbeat(std::function<absl::Status(rest::Reading&, consulpb:
     // An agent's callers read their notes back. Only the first is written, since a note often holds the time.
     if (!report.output().empty() && FindCheck(*owner, report.check())->output().empty())
       plan->is_unchanged &= ReadNode(reading.keys(), report.node()).agent().empty();
+    // The leader must learn that a new check has failed, although it was critical from the start.
+    const consulpb::Check& check = *FindCheck(*owner, report.check());
+    if (LeadsToRemoval(check) && check.create_index() == check.modify_index()) plan->is_unchanged = false;
     // The change lists an instance again whose record somebody has deleted.
     reading.Allow(kPublicPrefix);
     plan->is_unchanged &= owner->id().empty() || IsPublished(reading.keys(), *owner);

@@ -371,7 +371,13 @@ class AgentTest(DiscoveryCase):
         agent = Agent(self, [member], 2, "--data-dir=state", node="two")
         eventually(lambda: "stays until its instance web" in agent.log())
         self.assertEqual(list(member.consul.get("catalog/node/one")["Services"]), ["web"])
+        member.do("snapshot", "save", "backup")
         agent.register("web")
+        eventually(lambda: member.consul.get("catalog/node/one") is None)
+        member.stop()
+        shutil.rmtree(member.name)
+        member.do("snapshot", "restore", "backup", f"--data-dir={member.name}", "--advance-revision")
+        member.up()
         eventually(lambda: member.consul.get("catalog/node/one") is None)
 
     def test_stored_and_waiting_heartbeats_outlast_a_restore_and_a_restart(self):

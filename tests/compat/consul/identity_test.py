@@ -120,3 +120,15 @@ class NodeIdTest(DiscoveryCase):
         for host in 5, 6:
             register(f"host{host}", 0, host, ID="web")
         self.assertCountEqual(member.dig("web.service.consul"), ["127.0.0.5", "127.0.0.6"])
+
+    def test_a_failing_check_that_would_remove_its_instance_is_new_after_a_registration(self):
+        api = self.member().consul
+        for status, is_new in ("critical", True), ("passing", False):
+            indexes = set()
+            for _ in range(2):
+                api.register(status, Check={"TTL": "1h", "Status": status, "DeregisterCriticalServiceAfter": "1m"})
+                indexes.add(api.get("health/checks/" + status)[0]["CreateIndex"])
+            self.assertEqual(len(indexes) == 2, is_new)
+        api.put("agent/check/fail/service:critical")
+        (check,) = api.get("health/checks/critical")
+        self.assertGreater(check["ModifyIndex"], check["CreateIndex"])

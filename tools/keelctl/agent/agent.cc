@@ -139,8 +139,7 @@ absl::Status Run(const Options& options, std::ostream& log) {
   const auto has_caught_up = [&](absl::Time since) { return checks.Confirm(since) && registrar.HasDeliveredAll(); };
   NodeLease lease(&options, &link, say,
                   {on_joined, has_caught_up, [&files] { return files.node_meta(); }, !stored.self.empty()});
-  FormerNodes former(&options, stored.former_nodes, &link, &registrar, say,
-                     [&state_file] { state_file.ForgetFormerNodes(); });
+  FormerNodes former(&options, stored.former_nodes, &link, &registrar, say);
   Relay relay(options, &link, &registrar, &files);
   bool is_serving = false;
   while (lease.refusal().ok() && !Interrupt::Wait(absl::Milliseconds(is_serving ? 200 : 10))) {

@@ -30,21 +30,19 @@ bool HasFailed(const consulpb::Registration& node) {
 }  // namespace
 
 FormerNodes::FormerNodes(const Options* options, std::set<std::string> names, MemberLink* link, Registrar* registrar,
-                         Say say, std::function<void()> on_done)
-    : options_(*options),
-      names_(std::move(names)),
-      link_(*link),
-      registrar_(*registrar),
-      say_(std::move(say)),
-      on_done_(std::move(on_done)) {
+                         Say say)
+    : options_(*options), names_(std::move(names)), link_(*link), registrar_(*registrar), say_(std::move(say)) {
   if (!names_.empty()) job_.Start();
 }
 
 absl::Duration FormerNodes::Step() {
-  std::erase_if(names_, [this](const std::string& name) { return Retire(name); });
-  if (!names_.empty()) return std::clamp((Clock::Real().Now() - started_at_) / 10, absl::Seconds(1), absl::Minutes(10));
-  on_done_();
-  return Job::kUntilWoken;
+  const absl::Time now = Clock::Real().Now();
+  if (const int64_t listed = registrar_.ListedRollback(); std::exchange(rollback_revision_, listed) != listed) {
+    undecided_ = names_;
+    started_at_ = now;
+  }
+  std::erase_if(undecided_, [this](const std::string& name) { return Retire(name); });
+  return std::clamp((now - started_at_) / 10, absl::Seconds(1), absl::Seconds(30));
 }
 
 bool FormerNodes::Retire(const std::string& name) {

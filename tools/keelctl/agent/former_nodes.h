@@ -12,9 +12,7 @@ namespace keel::ctl::agent {
 // place.
 class FormerNodes {
  public:
-  // `on_done` runs once no node is left to decide on.
-  FormerNodes(const Options* options, std::set<std::string> names, MemberLink* link, Registrar* registrar, Say say,
-              std::function<void()> on_done);
+  FormerNodes(const Options* options, std::set<std::string> names, MemberLink* link, Registrar* registrar, Say say);
 
  private:
   absl::Duration Step();
@@ -22,13 +20,14 @@ class FormerNodes {
   bool Retire(const std::string& name);
 
   const Options& options_;
-  std::set<std::string> names_;
+  const std::set<std::string> names_;
+  std::set<std::string> undecided_ = names_;  // A rollback may bring any node back.
+  int64_t rollback_revision_ = 0;
   MemberLink& link_;
   Registrar& registrar_;
   std::set<std::string> awaited_;  // The log has said that these nodes stay for an instance.
   const Say say_;
-  const std::function<void()> on_done_;
-  const absl::Time started_at_ = Clock::Real().Now();
+  absl::Time started_at_ = Clock::Real().Now();
   Job job_{"former-nodes", [this] { return Step(); }};
 };
 

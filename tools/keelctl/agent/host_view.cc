@@ -232,7 +232,8 @@ void HostView::TrustMemory(const consulpb::NodeState& state, bool is_rolled_back
     if (const auto check = checks_.find(id); check != checks_.end()) check->second.is_reported = true;
   }
   if (!is_rolled_back || !has_followed_) return;
-  for (auto& [id, check] : checks_) check.is_reported |= check.record.health() == consulpb::CRITICAL;
+  for (auto& [id, check] : checks_)
+    check.is_reported |= check.credential.has_value() && check.record.health() == consulpb::CRITICAL;
 }
 
 consulpb::NodeState HostView::ProbedChecks() const {

@@ -251,6 +251,11 @@ std::vector<HostChange> Registrar::Wanted() {
   return {wanted_.changes().begin(), wanted_.changes().end()};
 }
 
+int64_t Registrar::ListedRollback() {
+  absl::MutexLock lock(&mu_);
+  return wanted_.listed_rollback();
+}
+
 bool Registrar::HasRemoved(const std::string& instance) {
   absl::MutexLock lock(&mu_);
   return wanted_.HasRemoved(instance);

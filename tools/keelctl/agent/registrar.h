@@ -41,6 +41,8 @@ class Registrar {
   // Accepts a file's new or changed definition while no member serves the agent, so that the host's programs find it.
   void AcceptDuringOutage(HostChange change);
   std::vector<HostChange> Wanted();
+  // Returns the revision of the last restore or recovery that the catalog has shown.
+  int64_t ListedRollback();
   bool HasRemoved(const std::string& instance);
   // Forgets what has come from files, unless it is to be kept.
   void ForgetFiles(absl::FunctionRef<bool(const HostChange&)> is_kept);

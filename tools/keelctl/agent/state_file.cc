@@ -116,7 +116,7 @@ std::string StateFile::Line(const HostChange& change, bool is_waiting) {
 
 std::string StateFile::FirstLines(const std::string& self, int64_t rollback_revision) const {
   return CheckedLine(absl::StrCat("self\t", node_, "\t", absl::CEscape(self))) +
-         CheckedLine(absl::StrCat("rollback\t", rollback_revision)) + (keeps_former_nodes_ ? former_lines_ : "");
+         CheckedLine(absl::StrCat("rollback\t", rollback_revision)) + former_lines_;
 }
 
 absl::Status StateFile::Write(const std::string& lines) {

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <set>
 #include <vector>
 #include "tools/keelctl/agent/host_change.h"
@@ -41,14 +40,11 @@ class StateFile {
   std::string FirstLines(const std::string& self, int64_t rollback_revision) const;
   // Replaces the file durably, unless it has these lines already.
   absl::Status Write(const std::string& lines);
-  // Lets FirstLines() leave the former nodes out. Thread-safe.
-  void ForgetFormerNodes() { keeps_former_nodes_ = false; }
 
  private:
   int lock_ = -1;
   std::string node_;
   std::string former_lines_;
-  std::atomic<bool> keeps_former_nodes_ = true;
   std::string path_;
   std::string written_head_;
 };

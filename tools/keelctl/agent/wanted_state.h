@@ -44,6 +44,7 @@ class WantedState {
   bool HasRemoved(const std::string& instance) const;
   // The catalog has been as the host wants it after the restore or recovery at this revision.
   int64_t rollback_revision() const { return rollback_revision_; }
+  int64_t listed_rollback() const { return listed_rollback_; }
 
   // The catalog stores an origin with what a request registers. It has a digest of the request, and says whether a
   // --data-dir was to keep it.

@@ -56,12 +56,15 @@ void CheckMonitor::Track(const std::string& key, std::vector<MonitoredCheck> che
     service_of_key_[key] = given.service;
     MonitoredCheck& monitored = *services_[given.service].instances[key].emplace_back(
         same != known.end() ? *same : std::make_shared<MonitoredCheck>(given));
+    // The first status of a TTL check is no failure until its TTL ends, or a heartbeat confirms it.
+    const bool is_untried = given.lease != 0 && given.check.create_index() == given.check.modify_index();
+    const absl::Time fails_at = is_untried ? absl::InfiniteFuture() : now;
     monitored.check = std::move(given.check);
     monitored.lease = given.lease;
     monitored.reported_at = absl::InfinitePast();
     const bool is_critical =
         monitored.check.health() == consulpb::CRITICAL && monitored.check.output() != kUnknownScriptOutput;
-    monitored.critical_since = is_critical ? std::min(monitored.critical_since, now) : absl::InfiniteFuture();
+    monitored.critical_since = is_critical ? std::min(monitored.critical_since, fails_at) : absl::InfiniteFuture();
     if (monitored.lease != 0) {
       monitored.verdict.reset();
     } else if (monitored.check.kind() == Check::TTL && !IsSilent(monitored)) {

@@ -149,10 +149,15 @@ void CatalogEditor::DropChecks(const Change& change) {
 void CatalogEditor::SaveChecks(const Registration& before, Registration* after) {
   for (Check& check : *after->mutable_checks()) {
     const Check* const old = FindCheck(before, check.id());
-    Stamp(old != nullptr ? *old : Check::default_instance(), keys_.revision(), &check);
+    // As in Consul, a registration restarts the time after which a failing instance is removed.
+    const bool is_anew = context_.version >= kAgentRulesVersion && check.create_index() == 0 && LeadsToRemoval(check);
+    Stamp(old != nullptr && !is_anew ? *old : Check::default_instance(), keys_.revision(), &check);
     if (old == nullptr) keys_.Put(CheckOwnerKey(node_, check.id()), after->id());
     if (check.health() == consulpb::CRITICAL) EndBoundSessions(context_, BoundPrefix(node_, check.id()));
     if (!restarted_.contains(check.id())) continue;
+    // The first failing heartbeat starts that time, even if it changes nothing else.
+    if (context_.version >= kAgentRulesVersion && LeadsToRemoval(check) && check.create_index() == check.modify_index())
+      check.set_modify_index(static_cast<uint64_t>(keys_.revision()));
     const std::string lease_key = LeaseKey(RegistrationKey(node_, after->id()), check.id());
     keys_.DeleteWithLease(lease_key);
     const uint64_t seconds = std::min<uint64_t>((check.period_ms() - 1) / 1000 + 1, INT32_MAX);

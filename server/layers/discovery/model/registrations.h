@@ -33,4 +33,9 @@ absl::Status Validate(const consulpb::Add& add, uint32_t version = kAgentRulesVe
 bool IsHost(const std::string& address);
 const char* HealthName(consulpb::Health health);
 
+// Returns whether the check fails, and has a DeregisterCriticalServiceAfter for its instance.
+inline bool LeadsToRemoval(const consulpb::Check& check) {
+  return check.health() == consulpb::CRITICAL && check.remove_after_ms() > 0 && !check.service_id().empty();
+}
+
 }  // namespace keel::server::consul

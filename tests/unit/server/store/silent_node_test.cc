@@ -65,6 +65,26 @@ TEST_F(SilentNodeTest, GoesWithItsInstancesAfter72HoursWithoutABreak) {
   EXPECT_EQ(keys_.Count(kPublicPrefix) + keys_.Count(kPrivatePrefix), 0);
 }
 
+TEST(RemovalTimeTest, BeginsWithTheFirstFailureAfterEachRegistration) {
+  CheckMonitor monitor{CheckMonitor::Options()};
+  absl::Time now;
+  const auto is_removed_after = [&](uint64_t created, uint64_t modified, int seconds) {
+    MonitoredCheck given{.lease = 1};
+    given.check.set_service_id("web");
+    given.check.set_kind(consulpb::Check::TTL);
+    given.check.set_health(consulpb::CRITICAL);
+    given.check.set_remove_after_ms(60'000);
+    given.check.set_create_index(created);
+    given.check.set_modify_index(modified);
+    monitor.Track("web", {given}, now);
+    return !monitor.Review(now += absl::Seconds(seconds), 1).empty();
+  };
+  EXPECT_FALSE(is_removed_after(1, 1, 600));
+  EXPECT_FALSE(is_removed_after(1, 2, 55));  // A failing heartbeat has come.
+  EXPECT_FALSE(is_removed_after(3, 3, 600));
+  EXPECT_TRUE(is_removed_after(3, 4, 60));
+}
+
 TEST_F(SilentNodeTest, StaysIfItsAgentIsBackBeforeTheRemovalIsApplied) {
   Join();
   FallSilent();
