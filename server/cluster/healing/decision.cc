@@ -72,12 +72,20 @@ class StartRules {
   const Standing* Leader() const {
     return fellows_.Newest([this](const Standing& other) { return ShowsLeader(other); });
   }
+  // A member that has begun with a snapshot may know too few terms to show on which side of a fork it is.
+  bool FollowsOtherSide(const Standing& member) const {
+    return member.has_leader() && !member.leads() &&
+           absl::c_any_of(fellows_.forked(), [&member](const Standing* other) {
+             return other->leads() && other->last_term() == member.last_term() &&
+                    !MayHaveForked(other->ancestry(), member.ancestry());
+           });
+  }
   // Returns true if this member and those that run with it have a leader, or are about to elect one.
   bool IsAmongTheLiving() const {
     if (own_.waits() && IsOnlyVoter(own_)) return false;
     const auto runs_along = [this](const Standing& other) {
       return &other == &own_ || (!other.waits() && !other.caller_is_removed() && other.caller_is_outdated().empty() &&
-                                 other.caller_is_forked().empty());
+                                 other.caller_is_forked().empty() && !FollowsOtherSide(other));
     };
     return fellows_.Newest([&](const Standing& other) { return runs_along(other) && other.leads(); }) != nullptr ||
            fellows_.CanElect([&](const Standing& other) { return runs_along(other) && CanVote(other); });
