@@ -404,7 +404,8 @@ class SupersededTest(OutageCase):
         self.launch(*members)
         self.put(a)
         self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
-        kill(b, c)
+        for member in b, c:
+            member.stop()  # A kill could come before the member has noted that it serves.
         put_back(b, c)
         b.launch()
         c.launch()
