@@ -169,7 +169,7 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
     const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
     advice = FindWrongVolume(config_, *note, {own, member_->identity.starts, log_end, config_.has_run});
   }
-  if (note.has_value() && !advice.has_value() && is_empty && !config_.join.empty() &&
+  if (note.has_value() && !advice.has_value() && is_empty && (note->has_served || !config_.join.empty()) &&
       storage::LogClaim::IsMarked(config_.wal_dir, note->directory_id) && !join_file_->record().has_left() &&
       !join_file_->record().leaves())
     advice = absl::StrCat("--wal-dir has this member's log, but ", dir, " is empty; mount it, or empty --wal-dir too");

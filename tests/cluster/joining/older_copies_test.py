@@ -286,14 +286,14 @@ class OlderCopiesTest(OutageCase):
             self.advice("is an older copy", a)
 
     def test_a_member_waits_for_the_data_directory_of_its_log(self):
-        (a,) = self.launch(*self.members(1, *QUICK, "--wal-dir=wal", size=1))
-        self.put(a)
-        a.stop()
-        os.rename(a.name, "away")
-        a.launch()
-        self.says(a, "or empty --wal-dir too")
-        os.rename("away", a.name)
-        self.assertTrue(self.has(a))
+        for a in self.launch(*self.members(1, *QUICK, "--wal-dir=wal", size=1), *self.static(1, "--wal-dir=static.wal")):
+            self.put(a)
+            a.stop()
+            os.rename(a.name, "away")
+            a.launch()
+            self.says(a, "or empty --wal-dir too")
+            os.rename("away", a.name)
+            self.assertTrue(self.has(a))
 
     def test_a_copy_waits_for_a_member_that_has_joined_after_it(self):
         a, b = self.members(2, *QUICK, "--recover-file=token", size=1)
