@@ -203,7 +203,8 @@ class StartRules {
          absl::StrCat(why, "; ", longer,
                       " has the longer log; choose the side to keep (docs/outage.md, \"Two sides\"): stop the side of ",
                       winner.name(), " and ask again, or restart ", own_.name(), " with --accept-data-loss=", token,
-                      " to give its entries up")},
+                      " to give its entries up",
+                      own_.recover_file().empty() ? "" : "; its --recover-file takes that token too")},
         winner);
   }
   // A member that wakes from a pause believes in its leader for a while.

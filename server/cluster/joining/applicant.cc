@@ -124,7 +124,8 @@ const joining::Standing* Applicant::ChooseLeader(const Survey& survey) {
   }
   waits_for_ =
       absl::StrCat("the cluster has no leader that this member reaches; `keelctl doctor` says what to do. It reaches ",
-                   absl::StrJoin(members, ", "));
+                   absl::StrJoin(members, ", "),
+                   options_.restores ? "; --restore-from waits until they run with empty directories" : "");
   if (clusters.size() > 1 || leaders.size() > 1) {
     waits_for_ = absl::StrCat("--join leads to more than one cluster; correct it, or stop the foreign members: ",
                               absl::StrJoin(members, ", "));

@@ -29,6 +29,7 @@ class Applicant {
     absl::Time observes_from = absl::InfinitePast();  // Until then the process joins only as a voter.
     uint64_t seed = 0;
     bool expects_cluster = false;  // The process only joins, and lets no cluster form with it.
+    bool restores = false;         // The cluster is to form from a backup. That only changes waits_for().
   };
   struct Round {
     joining::Request request;

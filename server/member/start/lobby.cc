@@ -31,6 +31,7 @@ constexpr absl::Duration kListenBeforeFounding = absl::Milliseconds(250);
 constexpr int kRestPerLook = 5;  // Looking at a large directory takes at most a sixth of the time.
 // A removed member is usually stopped soon, and would leave a dead observer behind if it returned at once.
 constexpr int kPeriodsBeforeObserving = 6;
+constexpr char kWaitsToJoin[] = "the member is waiting to form or join a cluster";
 
 void AddPeersOf(const joining::Standing& member, uint64_t self, std::vector<PeerAddress>* peers) {
   const auto add = [&](uint64_t id, const auto& texts) {
@@ -289,7 +290,7 @@ class Lobby {
   absl::Status Apply(const Situation& situation) {
     KEEL_RETURN_IF_ERROR(data_.join_file().Update([](joining::Record& record) { record.set_is_new(true); }));
     const absl::StatusOr<uint32_t> size = ReadClusterSize(config_);
-    if (!size.ok()) return Wait(situation, std::string(size.status().message()));
+    if (!size.ok()) return Wait(situation, "the member cannot read the size of the cluster", size.status().message());
     KEEL_ASSIGN_OR_RETURN(const Applicant after, RunRound(*size));
     if (const std::optional<joining::Standing>& grant = after.grant(); grant.has_value()) {
       Joined joined{.cluster_id = grant->cluster_id(), .member_id = grant->granted_id()};
@@ -303,7 +304,11 @@ class Lobby {
     const absl::Status prepared = PrepareFirstState(config_, &gone_back_);
     if (prepared.ok()) return config_.restore_from.empty() ? Finish(data_.Create(std::nullopt)) : prepared;
     absl::SleepFor(kPauseAfterFailure);
-    KEEL_RETURN_IF_ERROR(Wait(situation, std::string(prepared.message())));
+    const char* const reason =
+        config_.restore_from.empty()
+            ? "the archive may hold the cluster's writes, so the empty members need --restore-from"
+            : "the member has not loaded the data of --restore-from";
+    KEEL_RETURN_IF_ERROR(Wait(situation, reason, prepared.message()));
     absl::MutexLock lock(&mu_);
     applicant_->Abandon();
     return absl::OkStatus();
@@ -321,7 +326,8 @@ class Lobby {
                                                            .peer_urls = UrlTexts(config_.initial_advertise_peer_urls),
                                                            .observes_from = observes_from_,
                                                            .seed = Random::EntropySeed(),
-                                                           .expects_cluster = expects_cluster_},
+                                                           .expects_cluster = expects_cluster_,
+                                                           .restores = !config_.restore_from.empty()},
                                         record);
       }
       round = applicant_->Begin(size, Clock::Real().Now());
@@ -334,17 +340,19 @@ class Lobby {
     return *applicant_;
   }
 
-  absl::Status Wait(const Situation& situation, const std::string& reason) {
-    const std::string detail = situation.damage.empty() ? reason : absl::StrCat(reason, " (", situation.damage, ")");
+  // The metrics show `reason` to everybody. The log has `cause` in its place, if there is one, which may name files.
+  absl::Status Wait(const Situation& situation, std::string reason, absl::string_view cause = "") {
+    std::string detail(cause.empty() ? reason : cause);
+    if (!situation.damage.empty()) absl::StrAppend(&detail, " (", situation.damage, ")");
+    if (!cause.empty()) reason += "; its log says more";
     if (!options_.on_wait) return absl::FailedPreconditionError(detail);
     // The certificates of --auto-tls are in the data directory. Without them the member waits with closed ports.
     if (situation.own.cluster_id() != 0 && options_.tls != nullptr) options_.tls->MakeCertificates().IgnoreError();
     KEEL_RETURN_IF_ERROR(OpenPort());
     const bool is_new = situation.own.cluster_id() == 0 && situation.damage.empty() && situation.flags.joins;
-    // The reasons of an applicant may name files.
-    const std::string shown =
-        is_new ? "the member is waiting to form or join a cluster; its log says for what" : reason;
-    options_.on_wait(shown, WaitingPage(situation.own, shown, inquiry_.advice()));
+    if (is_new) reason = absl::StrCat(kWaitsToJoin, ": ", reason);
+    options_.on_wait(is_new ? absl::StrCat(kWaitsToJoin, "; its log says for what") : reason,
+                     WaitingPage(situation.own, reason, inquiry_.advice()));
     refuses_clients_ = true;
     (is_new ? forming_log_ : waiting_log_).Say(detail);
     absl::SleepFor(std::clamp((Clock::Real().Now() - began_) / 20, kLobbyPauseMin, kLobbyPauseMax));

@@ -293,6 +293,7 @@ class ConsentTest(OutageCase):
         lose(a)
         a.launch()
         self.says(a, "but the archive has reached revision")
+        self.advice("has not loaded the data of --restore-from; its log says more\n", a)
         a.stop()
         a.set("--restore-from=archive")
         self.assertIn("names no file here", run(*a.argv(), "--restore-from=misspelt", "--check").text)
@@ -301,6 +302,19 @@ class ConsentTest(OutageCase):
         a.stop()
         self.launch(a)
         self.wait(lambda: "--restore-from has no effect" in a.log()[a.log_start:])
+
+    def test_doctor_says_which_member_keeps_a_restore_waiting(self):
+        a, b, c = self.launch(*self.members(3, *QUICK))
+        self.put(a)
+        a.do("snapshot", "save", "backup")
+        lose(a, b)
+        for member in a, b:
+            member.set("--restore-from=backup")
+            member.launch()
+        self.advice("It reaches n11 .*--restore-from waits", a, b)
+        lose(c)
+        c.launch()
+        self.assertTrue(self.has(a))
 
     def test_a_restore_passes_over_a_later_cluster_that_was_given_up(self):
         def archive(key):
@@ -335,7 +349,7 @@ class ConsentTest(OutageCase):
         write("token", token + expiry)
         self.assertFalse(self.has(c))
         a.launch()
-        token = self.advice(r"may lack writes that n9 holds.*--accept-data-loss=(\S+)", a, c)[1]
+        token = self.advice(r"may lack writes that n9 holds.*--accept-data-loss=(\S+) .*--recover-file", a, c)[1]
         self.assertEqual(set_aside(), [])
         write("token", token)
         self.ready(a)
@@ -376,6 +390,7 @@ class IdentityTest(OutageCase):
         b.set(f"--initial-advertise-peer-urls=https://127.0.0.1:{self.port()}")
         b.launch()
         self.says(b, "cannot reach this member")
+        self.advice("cannot reach this member", a, b)
         self.assertEqual(list(listed(a)), ["n9"])
 
     def test_copies_yield_to_their_originals_and_serve_as_a_drill(self):

@@ -130,7 +130,7 @@ class Examination {
       const absl::Time repaired = absl::UnixEpoch() + absl::Seconds(page.Sum("keel_repair_last_timestamp_seconds"));
       if (!WhyWaiting(member).empty()) {
         if (page.Sum("keel_member_damaged") == 0) return;
-        Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged or missing data"),
+        Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged, missing or unreadable data"),
             "its log names the file");
       } else if (page.Sum("keel_member_abstains") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has lost data and abstains from elections"),
@@ -175,7 +175,8 @@ class Examination {
         absl::StrCat("the endpoints belong to ", groups.size(), " different clusters: ", absl::StrJoin(parts, "; ")),
         "if they are meant to be separate, correct --endpoints or --advertise-client-urls; otherwise each has its own "
         "data: stop the clients, back each up, choose one to keep, and let the other members join it with empty data "
-        "directories (`member add`, or `member replace` for those that it lists)");
+        "directories (`member add`, or `member replace` for those that it lists); if the one to keep does not serve, "
+        "stop the others and ask again");
   }
 
   void SayWaits(const MemberFacts& member) {
