@@ -210,7 +210,7 @@ absl::Status DiskReserve::CheckStart(bool write) {
   if (!Look(&room)) return absl::OkStatus();
   const auto refusal = [this](absl::string_view why) {
     return absl::ResourceExhaustedError(
-        absl::StrCat(dir_, ": ", why, ", and a start writes some; make room and start again"));
+        absl::StrCat(dir_, ": ", why, ", and a start writes some; make room"));
   };
   if (room.free < kStartBytes) return refusal(absl::StrCat("No space left on device: ", room.free, " bytes are free"));
   if (!write) return absl::OkStatus();

@@ -207,7 +207,6 @@ class ServerImpl final : public Server {
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_peer_urls));
     for (const LayerPort& port : PortsOfLayers(config_.layers)) KEEL_RETURN_IF_ERROR(ProbeListen(port.urls));
     storage::DataDir::RemoveLeftovers(config_.data_dir);
-    KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
     KEEL_ASSIGN_OR_RETURN(data_, OpenData());
     AtStop([this] { CloseState(); });
     KEEL_RETURN_IF_ERROR(CheckFreeDescriptors());  // The state keeps all its tables open.

@@ -141,6 +141,11 @@ class StartRules {
       return other.cluster_id() == flags_.cluster_id && !AwaitsAdmission(other);
     };
     if (absl::c_any_of(survey_.answers, is_member)) return {kFound};
+    if (!now_.former_peers.empty()) {
+      return {kWait, absl::StrCat("the data directory is empty, but this member has served with ",
+                                  absl::StrJoin(now_.former_peers, ", "),
+                                  "; start them, or restart this member with --form-empty if they are gone for good")};
+    }
     if (now_.reads_archive && !HasWaited()) return {kWait, "looking for an earlier cluster in the archive"};
     if (!now_.is_archived) return {kFound};
     return {kWait,
@@ -176,7 +181,13 @@ class StartRules {
   }
 
   Verdict Foreign() const {
-    const uint64_t foreign = ForeignCluster(own_, survey_);
+    uint64_t foreign = ForeignCluster(own_, survey_);
+    // A member that has stopped for that cluster does not serve again during its next election.
+    for (const Standing& other : survey_.answers) {
+      if (foreign == 0 && fellows_.all().size() == 1 && other.cluster_id() != own_.cluster_id() &&
+          absl::c_find_first_of(other.peer_urls(), now_.record.stopped_for()) != other.peer_urls().end())
+        foreign = other.cluster_id();
+    }
     if (!flags_.joins || foreign == 0) return std::nullopt;
     return Decision{
         kWait, absl::StrFormat("the data directory belongs to cluster %x, but --join leads only to cluster "
@@ -526,6 +537,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_is_superseded();
   record->clear_witness();
   record->clear_has_yielded();
+  record->clear_stopped_for();
   *record->mutable_ancestry() = now.own.ancestry();
   CutAncestry(decision.drops_fork ? 0 : now.own.last_index(), record->mutable_ancestry());
   if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);
@@ -548,6 +560,9 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (decision.is_superseded) record->set_is_superseded(true);
   if (decision.witness.has_value()) record->set_witness(*decision.witness);
   if (decision.yields) record->set_has_yielded(true);
+  if (decision.step == kWait && !own.waits() && ForeignCluster(own, survey) != 0) {
+    for (const Standing& other : survey.answers) record->mutable_stopped_for()->MergeFrom(other.peer_urls());
+  }
   if (decision.step == kMarkCopy) record->set_is_copy(true);
   if (decision.step == kLeave) {
     record->set_leaves(true);

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 #include "absl/status/status.h"
@@ -37,6 +38,7 @@ struct Situation {
   bool was_forced_since = false;  // The directory is an older copy, and the last start here had --force-new-cluster.
   bool reads_archive = false;     // The starting member is still looking whether its archive shows a later run.
   bool is_archived = false;       // The directory is empty, and the archive has files of the cluster of the flags.
+  std::set<std::string> former_peers = {};  // The directory is empty. These may have its data, and the flags omit them.
   bool has_no_peers = false;
   bool has_had_data = false;  // This process has seen a member in the directory.
   bool has_served = false;    // The member runs, and has been up to date with a leader since its start.

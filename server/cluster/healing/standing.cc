@@ -159,11 +159,18 @@ uint64_t ForeignCluster(const Standing& own, const Survey& survey) {
 
 Fellows::Fellows(const Standing& own, const Survey& survey) : own_(own), all_{&own} {
   for (const Standing& other : survey.answers) {
+    if (other.cluster_id() == 0) empty_.push_back(&other);
     const bool shares_founding =
         own.founding_id() == 0 || other.founding_id() == 0 || other.founding_id() == own.founding_id();
     if (other.cluster_id() != own.cluster_id() || !shares_founding || other.member_id() == own.member_id()) continue;
     (MayHaveForked(own.ancestry(), other.ancestry()) ? forked_ : all_).push_back(&other);
   }
+}
+
+std::vector<const Standing*> Fellows::Archivists() const {
+  std::vector<const Standing*> archivists = all_;
+  archivists.insert(archivists.end(), empty_.begin(), empty_.end());
+  return archivists;
 }
 
 const Standing* Fellows::Newest(Test test) const {

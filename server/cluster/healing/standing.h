@@ -74,6 +74,8 @@ class Fellows {
   // These have committed other entries than the asking member. They are not in all(), and count only in
   // LongestOfFork().
   const std::vector<const joining::Standing*>& forked() const { return forked_; }
+  // These are all() and the empty processes, which may have the cluster's archive too.
+  std::vector<const joining::Standing*> Archivists() const;
   // Returns the member with the newest log among those that pass `test`, or null. A sound voter wins a tie.
   const joining::Standing* Newest(Test test) const;
   // Returns true if the members that pass `votes` would elect `candidate`.
@@ -109,6 +111,7 @@ class Fellows {
   const joining::Standing& own_;
   std::vector<const joining::Standing*> all_;
   std::vector<const joining::Standing*> forked_;
+  std::vector<const joining::Standing*> empty_;
 };
 
 }  // namespace keel::server

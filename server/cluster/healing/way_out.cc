@@ -60,7 +60,9 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   };
   const joining::Standing* const furthest = *std::ranges::max_element(fellows.all(), {}, reach);
   if (reach(furthest) > index) absl::StrAppend(&loss, "; ", furthest->name(), " had reached entry ", reach(furthest));
-  if (!absent.empty()) absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "), " may have had more");
+  if (!absent.empty())
+    absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "),
+                    " may have had more, also in an archive that no answering member sees");
   if (reach(furthest) > index && absent.size() + furthest->unlisted_peers() > fellows.all().size()) {
     loss +=
         "; the absent members, with any that the lost entries have added, may be a majority and serve as a second "
@@ -72,12 +74,15 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   for (const joining::Standing* const member : fellows.all()) {
     if (member->state() == joining::Standing::DOUBTFUL && CanAcceptLoss(*member))
       absl::StrAppend(&loss, "; keys in the damaged files of ", member->name(), " cannot be read there");
+  }
+  const std::vector<const joining::Standing*> archivists = fellows.Archivists();
+  for (const joining::Standing* const member : archivists) {
     if (member->archive_is_unread())
       absl::StrAppend(&loss, "; the archive of ", member->name(), " has not been read, and may hold more");
   }
-  if (const auto* const archivist = fellows.Newest(&joining::Standing::archive_has_later_history);
-      archivist != nullptr) {
-    absl::StrAppend(&loss, ". The --archive-dir of ", archivist->name(),
+  if (const auto archivist = std::ranges::find_if(archivists, &joining::Standing::archive_has_later_history);
+      archivist != archivists.end()) {
+    absl::StrAppend(&loss, ". The --archive-dir of ", (*archivist)->name(),
                     " has later writes of another cluster or branch; see `keelctl archive status`, and to keep those "
                     "instead, restore it ",
                     kRestoreSection);
@@ -134,8 +139,7 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
         is_left_behind ? " to go on with the other side. To keep the data of the answering members instead, "
                        : ", which loses nothing. If that is impossible, ");
   }
-  const joining::Standing& archivist =
-      **std::ranges::max_element(fellows.all(), {}, &joining::Standing::archived_index);
+  const joining::Standing& archivist = *std::ranges::max(fellows.Archivists(), {}, &joining::Standing::archived_index);
   const joining::Standing* const best = fellows.Newest(HasToken);
   if (best != nullptr) {
     ChooseMember(*best, fellows, way);

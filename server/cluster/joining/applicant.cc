@@ -32,7 +32,10 @@ std::string DescribeProcess(const joining::Standing& standing) {
 }  // namespace
 
 Applicant::Applicant(Options options, joining::Record record)
-    : options_(std::move(options)), random_(options_.seed), record_(std::move(record)) {
+    : options_(std::move(options)),
+      random_(options_.seed),
+      record_(std::move(record)),
+      members_seen_(options_.former_peers) {
   Abandon();
 }
 
@@ -163,7 +166,8 @@ std::string Applicant::WhyNotForm(const Survey& survey) const {
   }
   if (!members_seen_.empty()) {
     return absl::StrCat("members with data have stopped answering: ", absl::StrJoin(members_seen_, ", "),
-                        "; start them, or restart this member if they are gone for good");
+                        "; start them, or restart this member",
+                        options_.former_peers.empty() ? "" : " with --form-empty", " if they are gone for good");
   }
   if (!survey.silent.empty()) {
     return absl::StrCat("a cluster forms only when every address of --join answers that it is empty: ",
@@ -173,6 +177,8 @@ std::string Applicant::WhyNotForm(const Survey& survey) const {
   for (const joining::Standing& other : survey.answers) {
     if (!names.insert(other.name()).second)
       return absl::StrCat("two members have the name ", other.name(), "; give each its own --name");
+    if (other.awaits_archive())
+      return DescribeProcess(other) + " is looking for an earlier cluster in its --archive-dir";
     if (other.declared_size() == size_) continue;
     return absl::StrCat(DescribeProcess(other), " has --cluster-size=", other.declared_size(), ", and this member ",
                         size_, "; give all the same");

@@ -28,8 +28,9 @@ class Applicant {
     std::vector<std::string> peer_urls;               // Sorted.
     absl::Time observes_from = absl::InfinitePast();  // Until then the process joins only as a voter.
     uint64_t seed = 0;
-    bool expects_cluster = false;  // The process only joins, and lets no cluster form with it.
-    bool restores = false;         // The cluster is to form from a backup. That only changes waits_for().
+    bool expects_cluster = false;             // The process only joins, and lets no cluster form with it.
+    bool restores = false;                    // The cluster is to form from a backup. That only changes waits_for().
+    std::set<std::string> former_peers = {};  // No cluster forms until these have answered that they are empty.
   };
   struct Round {
     joining::Request request;

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/member/restore/archive_restore.h"
+#include "server/member/start/archive_reach.h"
 #include "server/upkeep/archive/catalog.h"
 #include "storage/data_dir.h"
 
@@ -27,13 +28,31 @@ absl::Status CheckMayBeginEmpty(const Config& config) {
       ", or with --form-empty to begin without data"));
 }
 
-// Returns the revision that the last cluster in the archive has reached. An archive that cannot be read counts as
-// empty, because its loss may be the reason for restoring a backup.
-int64_t ArchivedRevision(const Config& config) {
-  if (config.archive_dir.empty() || config.archive_dir == config.restore_from) return 0;
-  const absl::StatusOr<archive::Catalog> catalog = ListArchive(config.archive_dir, archive::Checked::kHeader);
-  if (!catalog.ok() || catalog->histories.empty()) return 0;
-  return LastMomentOf(LastInUse(*catalog)).position.revision;
+absl::Status CheckOthersMayBeginEmpty(const Config& config, const Survey& others) {
+  const auto other = std::ranges::find_if(others.answers, &joining::Standing::expects_restore);
+  if (other == others.answers.end() || config.form_empty) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "all members are empty, but ", other->name(),
+      " has --restore-from, or an --archive-dir that holds an earlier cluster or cannot be checked; make that data "
+      "available to ",
+      config.name, " and restart it with --restore-from, or with --form-empty to begin without data"));
+}
+
+// Returns the highest revision in the members' archives. An archive that cannot be read counts as empty, because its
+// loss may be the reason for restoring a backup. Fails if this member's archive is to be restored, and another has
+// more.
+absl::StatusOr<int64_t> ArchivedRevision(const Config& config, const Survey& others) {
+  const auto furthest = std::ranges::max_element(others.answers, {}, &joining::Standing::archived_revision);
+  const int64_t theirs = furthest != others.answers.end() ? furthest->archived_revision() : 0;
+  const bool restores_own = config.archive_dir == config.restore_from;
+  if (config.archive_dir.empty() || (restores_own && theirs == 0)) return theirs;
+  const int64_t own = FindArchiveReach({.place = config.archive_dir}).value_or(ArchiveReach()).revision;
+  if (!restores_own) return std::max(own, theirs);
+  if (own >= theirs) return 0;
+  return absl::FailedPreconditionError(
+      absl::StrCat("--restore-from reaches revision ", own, ", but the --archive-dir of ", furthest->name(),
+                   " reaches ", theirs, "; copy its files into ", config.restore_from, ", or restart ",
+                   furthest->name(), " with another --archive-dir to give them up"));
 }
 
 absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
@@ -68,8 +87,11 @@ void WarnOfUnusableRestore(const Config& config) {
   }
 }
 
-absl::Status PrepareFirstState(const Config& config, std::string* gone_back) {
-  if (config.restore_from.empty()) return CheckMayBeginEmpty(config);
+absl::Status PrepareFirstState(const Config& config, const Survey& others, std::string* gone_back) {
+  if (config.restore_from.empty()) {
+    KEEL_RETURN_IF_ERROR(CheckMayBeginEmpty(config));
+    return CheckOthersMayBeginEmpty(config, others);
+  }
   std::error_code ignored;
   std::filesystem::remove_all(RestoreWorkDir(config.data_dir), ignored);  // A crash may have left a partial copy.
   KEEL_LOG_INFO("restoring the cluster", {{"restore-from", config.restore_from}});
@@ -80,7 +102,7 @@ absl::Status PrepareFirstState(const Config& config, std::string* gone_back) {
                          .initial_cluster_token = config.initial_cluster_token,
                          .initial_advertise_peer_urls = config.initial_advertise_peer_urls,
                          .advances_revision = true};
-  options.archived_revision = ArchivedRevision(config);
+  KEEL_ASSIGN_OR_RETURN(options.archived_revision, ArchivedRevision(config, others));
   options.identity_files = config.restore_identity;
   KEEL_ASSIGN_OR_RETURN(options.keys, LoadKeys(config.encryption));
   const absl::StatusOr<Restored> restored = RestoreSource(options);

@@ -21,6 +21,15 @@ const archive::History* HistoryOfDirectory(const archive::Catalog& catalog, uint
   return found;
 }
 
+// The last file may be that of a lagging member.
+int64_t HighestRevisionOf(const archive::History& history) {
+  int64_t revision = 0;
+  for (const archive::ArchiveFile& file : history.files) {
+    if (file.is_usable()) revision = std::max(revision, file.header.last.position.revision);
+  }
+  return revision;
+}
+
 // An encrypted piece gives nothing, because a member has no identity.
 std::shared_ptr<const storage::LogRun> ReadWantedEntries(const archive::History& history,
                                                          const ArchiveQuestion& question) {
@@ -41,7 +50,7 @@ std::shared_ptr<const storage::LogRun> ReadWantedEntries(const archive::History&
 
 }  // namespace
 
-std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
+absl::StatusOr<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   const auto is_own = [&question](const archive::FileName& name) {
     return question.directories.contains(name.directory_id);
   };
@@ -52,7 +61,8 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
     if (is_own(name)) named_index = std::max(named_index, name.last_index);
     return archive::Checked::kName;
   });
-  if (!catalog.ok()) return std::nullopt;
+  if (!catalog.ok() && !absl::IsNotFound(catalog.status())) return catalog.status();
+  if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{.has_files = false};
   // Each header costs a request to a bucket.
   const bool may_fill_gap = question.wanted_through > raft::Index() && named_index > question.wanted_after.value();
   if (named_index <= question.held_index && !may_fill_gap && !has_strangers) return ArchiveReach{named_index};
@@ -61,6 +71,7 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{named_index};
   archive::SeparateBranches(&*catalog);
   const archive::History& last = LastInUse(*catalog);
+  if (question.directories.empty()) return ArchiveReach{.revision = HighestRevisionOf(last)};
   const archive::History* const own = HistoryOfDirectory(*catalog, question.own_directory);
   if (own != nullptr ? own != &last : std::ranges::none_of(last.files, is_own, &archive::ArchiveFile::name))
     return ArchiveReach{.has_later_history = true};

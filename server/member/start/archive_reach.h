@@ -4,9 +4,9 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
+#include "absl/status/statusor.h"
 #include "storage/log/log_runs.h"
 
 namespace keel::server {
@@ -15,18 +15,20 @@ struct ArchiveReach {
   uint64_t index = 0;              // The last entry of the asking member's log that can be restored.
   bool has_later_history = false;  // Another cluster or branch has written last, so `index` is zero.
   std::shared_ptr<const storage::LogRun> wanted = nullptr;  // The first of the wanted entries. It may be null.
+  bool has_files = true;
+  int64_t revision = 0;  // The highest one of the branch that wrote last. It is set if the question has no directories.
 };
 
 struct ArchiveQuestion {
   std::string place;
   uint64_t own_directory = 0;
-  std::set<uint64_t> directories;  // Those of all members.
+  std::set<uint64_t> directories;  // Those of all members. It is empty if no member has data.
   uint64_t held_index = 0;         // A member can go on from this entry, so a lower index need not be exact.
   raft::Index wanted_after = {};   // These are as in LogSalvage.
   raft::Index wanted_through = {};
 };
 
-// Returns nullopt if the archive cannot be read. It may block for long.
-std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question);
+// Fails if the archive cannot be listed. It may block for long.
+absl::StatusOr<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question);
 
 }  // namespace keel::server

@@ -53,6 +53,24 @@ absl::Status CheckDrillHasNoLinks(const Config& config) {
   return absl::OkStatus();
 }
 
+absl::Status CheckIsNoOriginal(const Config& config) {
+  const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);
+  const std::optional<VolumeNote> note =
+      identity.has_value() ? FindNoteOfDirectory(config.data_dir, identity->directory_id) : std::nullopt;
+  if (!note.has_value()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat("--drill is for a copy, but the member itself has run on ",
+                                                    config.data_dir, "; copy it with `cp -aL`, or remove ", note->path,
+                                                    " if it is a copy"));
+}
+
+// With its ids a member that cannot use its files answers its peers, which then do not recover without it.
+void TakeIdsOf(const std::optional<VolumeNote>& note, Standing* own) {
+  if (!note.has_value()) return;
+  own->set_cluster_id(note->cluster_id);
+  own->set_member_id(note->member_id);
+  own->set_directory_id(note->directory_id);
+}
+
 // Data that has lost its file MEMBER must not count as empty at the other members.
 absl::Status CheckIsEmpty(const Config& config) {
   KEEL_RETURN_IF_ERROR(CheckFirstStart(config));
@@ -129,8 +147,14 @@ absl::Status FoundData::Look() {
   const bool has_vanished = found_.has_had_data && !join_file_->record().has_left() && !join_file_->record().leaves();
   const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
   if (!has_identity && (AwaitsVolume(note) || has_vanished)) return absl::OkStatus();
-  if (!has_identity && config_.join.empty()) return CheckIsEmpty(config_);
-  KEEL_RETURN_IF_ERROR(OpenDir());
+  if (!has_identity && config_.join.empty()) {
+    found_.former_peers = FormerPeers(config_);
+    return CheckIsEmpty(config_);
+  }
+  if (absl::Status opened = OpenDir(); !opened.ok()) {
+    if (has_identity) TakeIdsOf(note, &found_.own);
+    return opened;
+  }
   if (!join_file_->record().aside_name().empty() && !config_.join.empty()) {
     KEEL_RETURN_IF_ERROR(join_file_->SetDataAside(/*is_blank=*/false));
     Close();
@@ -172,15 +196,11 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
   if (note.has_value() && !advice.has_value() && is_empty && (note->has_served || !config_.join.empty()) &&
       storage::LogClaim::IsMarked(config_.wal_dir, note->directory_id) && !join_file_->record().has_left() &&
       !join_file_->record().leaves())
-    advice = absl::StrCat("--wal-dir has this member's log, but ", dir, " is empty; mount it, or empty --wal-dir too");
+    advice = absl::StrCat("--wal-dir has this member's log, but ", dir,
+                          " is empty; mount it, or empty --wal-dir too, which gives its entries up");
   if (!advice.has_value()) return false;
   Close();
-  // With its ids the member answers its peers, which then do not recover without it.
-  if (note.has_value()) {
-    own.set_cluster_id(note->cluster_id);
-    own.set_member_id(note->member_id);
-    own.set_directory_id(note->directory_id);
-  }
+  TakeIdsOf(note, &own);
   own.set_state(Standing::UNREADABLE);
   found_.damage = *std::move(advice);
   return true;
@@ -189,6 +209,9 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
 absl::Status FoundData::OpenDir() {
   if (member_->data_dir != nullptr) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(CheckDrillHasNoLinks(config_));
+  if (config_.drill) KEEL_RETURN_IF_ERROR(CheckIsNoOriginal(config_));
+  if (!has_found_room_) KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
+  has_found_room_ = true;
   KEEL_ASSIGN_OR_RETURN(member_->key_scope, UnlockDataDir(config_, keys_));
   KEEL_ASSIGN_OR_RETURN(member_->data_dir, storage::DataDir::Open(config_.data_dir, config_.wal_dir));
   mounts_ = MountsOf(config_.data_dir);
@@ -355,7 +378,7 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
     if (!has_current_log) own.set_forgotten_index(note->applied_index);
   }
   own.set_synced_index(std::max(own.synced_index(), note->applied_index));
-  own.mutable_noted_members()->Add(note->members.begin(), note->members.end());
+  for (const auto& [name, directory_id] : note->members) own.add_noted_members(name);
 }
 
 void FoundData::AddDamage(absl::string_view what) {
@@ -450,7 +473,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   const int64_t now = std::max(absl::ToUnixMicros(absl::Now()), join_file_->record().started_at() + 1);
   // The time only helps to tell copies apart, so a full disk must not stop the start here.
   join_file_->Update([now](joining::Record& record) { record.set_started_at(now); }).IgnoreError();
-  NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());
+  if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
 }

@@ -75,6 +75,7 @@ class FoundData {
   BorrowedRuns borrowed_;
   Situation found_;
   StartDamage handled_;
+  bool has_found_room_ = false;
 };
 
 }  // namespace keel::server

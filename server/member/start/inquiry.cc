@@ -15,7 +15,21 @@
 namespace keel::server {
 namespace {
 
-constexpr absl::Duration kArchiveLookInterval = absl::Seconds(30);
+// An archive that is mounted late must count soon, but each look into a bucket costs requests.
+constexpr int kRestPerArchiveLook = 100;
+constexpr absl::Duration kArchiveRestMin = absl::Seconds(2);
+constexpr absl::Duration kArchiveRestMax = absl::Seconds(30);
+
+ArchiveQuestion QuestionFor(const Fellows& fellows) {
+  ArchiveQuestion question{.own_directory = fellows.all().front()->directory_id()};
+  if (const joining::Standing* const best = fellows.Newest(HasToken); best != nullptr)
+    question.held_index = best->last_index();
+  for (const joining::Standing* const member : fellows.all()) {
+    question.directories.insert(member->directory_id());
+    for (const auto& listed : member->members()) question.directories.insert(listed.directory_id());
+  }
+  return question;
+}
 
 // Gives the advised token its limits, unless its member runs version 0.3.
 void LimitToken(WayOut* way) {
@@ -49,12 +63,21 @@ void Inquiry::Describe(const joining::Record& record, joining::Standing* own) co
   own->set_recover_file(config_.recover_file);
   for (const std::string& url : UrlTexts(config_.initial_advertise_peer_urls)) own->add_peer_urls(url);
   DescribeRecord(record, own);
+  DescribeArchive(own);
+}
+
+void Inquiry::DescribeArchive(joining::Standing* own) const {
   absl::MutexLock lock(&mu_);
-  own->set_archived_index(archive_reach_.value_or(ArchiveReach()).index);
-  own->set_archive_has_later_history(archive_reach_.value_or(ArchiveReach()).has_later_history);
+  const ArchiveReach reach = archive_reach_.value_or(ArchiveReach());
+  own->set_archived_index(reach.index);
+  own->set_archive_has_later_history(reach.has_later_history);
   own->set_awaits_archive(!config_.archive_dir.empty() && !has_tried_archive_);
-  own->set_archive_is_unread(!archive_reach_.has_value() &&
+  own->set_archive_is_unread((!archive_reach_.has_value() || !reach.has_files) &&
                              !(config_.archive_dir.empty() && config_.archive_command.empty()));
+  if (own->cluster_id() != 0) return;
+  own->set_archived_revision(reach.revision);
+  own->set_expects_restore(!config_.restore_from.empty() ||
+                           (!config_.archive_dir.empty() && reach.has_files && !config_.form_empty));
 }
 
 void Inquiry::Complete(const joining::Record& record, absl::Time since, Situation* situation) const {
@@ -83,6 +106,8 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
   std::set<std::string> urls;
   if (!HasState(own))
     urls.insert(situation.record.former_peer_urls().begin(), situation.record.former_peer_urls().end());
+  // The member may have known these only as callers. A new process may have other flags, and does not ask them.
+  if (config_.has_run) urls.insert(situation.record.stopped_for().begin(), situation.record.stopped_for().end());
   for (const auto& member : own.members()) urls.insert(member.peer_urls().begin(), member.peer_urls().end());
   for (const InitialMember& member : config_.initial_cluster) {
     for (const Url& url : member.peer_urls) urls.insert(url.ToString());
@@ -102,7 +127,7 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
 void Inquiry::Advise(const Situation& situation, const Survey& survey) {
   std::optional<WayOut> way = FindWayOut(situation.own, survey, config_.recover_file);
   if (way.has_value() && way->step != WayOut::Step::kMend && situation.waited >= 1)
-    LookAtArchive(Fellows(situation.own, survey));
+    LookAtArchive(QuestionFor(Fellows(situation.own, survey)));
   Metrics::Labels labels;
   if (way.has_value() && situation.waited >= kPatienceTimeouts) {
     const std::string set = config_.accept_data_loss.empty() ? ReadRecoveryToken(config_) : config_.accept_data_loss;
@@ -127,26 +152,31 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
   advice_ = std::move(labels);
 }
 
+void Inquiry::WeighArchiveFor(const Survey& survey) {
+  if (std::ranges::any_of(survey.answers, &joining::Standing::has_leader)) return;
+  const joining::Standing* const member = NewestList(survey);
+  LookAtArchive(member != nullptr ? QuestionFor(Fellows(*member, survey)) : ArchiveQuestion());
+}
+
 // A bucket may take long to answer, so nothing waits for it.
-void Inquiry::LookAtArchive(const Fellows& fellows) {
+void Inquiry::LookAtArchive(ArchiveQuestion question) {
+  const absl::Time began = Clock::Real().Now();
   absl::MutexLock lock(&mu_);
-  if (config_.archive_dir.empty() || Clock::Real().Now() < next_archive_look_) return;
-  ArchiveQuestion question{.place = config_.archive_dir, .own_directory = fellows.all().front()->directory_id()};
-  if (const joining::Standing* const best = fellows.Newest(HasToken); best != nullptr)
-    question.held_index = best->last_index();
-  for (const joining::Standing* const member : fellows.all()) {
-    question.directories.insert(member->directory_id());
-    for (const auto& listed : member->members()) question.directories.insert(listed.directory_id());
-  }
+  if (config_.archive_dir.empty() || next_archive_look_ == absl::InfiniteFuture()) return;
+  if (std::exchange(archive_asked_for_, question.directories) == question.directories && began < next_archive_look_)
+    return;
+  question.place = config_.archive_dir;
   std::tie(question.wanted_after, question.wanted_through) = wanted_entries_;
   next_archive_look_ = absl::InfiniteFuture();
-  const auto reach = std::make_shared<std::optional<ArchiveReach>>();
+  const auto reach = std::make_shared<absl::StatusOr<ArchiveReach>>();
   archive_looks_.Run([reach, question] { *reach = FindArchiveReach(question); },
-                     [this, reach] {
+                     [this, reach, began] {
+                       const absl::Time now = Clock::Real().Now();
                        absl::MutexLock report_lock(&mu_);
-                       archive_reach_ = *reach;
+                       archive_reach_ = reach->ok() ? std::optional(**reach) : std::nullopt;
                        has_tried_archive_ = true;
-                       next_archive_look_ = Clock::Real().Now() + kArchiveLookInterval;
+                       next_archive_look_ =
+                           now + std::clamp(kRestPerArchiveLook * (now - began), kArchiveRestMin, kArchiveRestMax);
                      });
 }
 

@@ -4,6 +4,7 @@
 // the operator in an outage.
 
 #include <optional>
+#include <set>
 #include <string>
 #include "absl/synchronization/mutex.h"
 #include "server/cluster/healing/decision.h"
@@ -17,7 +18,7 @@
 
 namespace keel::server {
 
-// Describe() and advice() are thread-safe. One thread at a time may call the other methods.
+// Describe(), DescribeArchive() and advice() are thread-safe. One thread at a time may call the other methods.
 class Inquiry {
  public:
   // `config` outlives it.
@@ -28,6 +29,7 @@ class Inquiry {
 
   // Completes a standing that already describes the log and the state.
   void Describe(const joining::Record& record, joining::Standing* own) const;
+  void DescribeArchive(joining::Standing* own) const;
   // Completes a situation in the same way, for a member that has waited since `since`.
   void Complete(const joining::Record& record, absl::Time since, Situation* situation) const;
   // Asks at every address that the flags, the state and the record name. `hello` is null for an empty directory.
@@ -43,16 +45,19 @@ class Inquiry {
   Metrics::Labels advice() const;
   // Lets Advise() look in the archive for the entries that `salvage` wants. Returns once what it has found, or null.
   std::shared_ptr<const storage::LogRun> TakeArchivedEntries(const LogSalvage& salvage);
+  // An empty member gives no advice, but its archive may be the only one. This looks into it while nobody has a leader.
+  void WeighArchiveFor(const Survey& survey);
   // Call it while the member has a leader.
   void Rest();
 
  private:
-  void LookAtArchive(const Fellows& fellows);
+  void LookAtArchive(ArchiveQuestion question);
 
   const Config& config_;
   const JoinPeers::Options peer_options_;
   JoinPeers peers_;
   std::pair<raft::Index, raft::Index> wanted_entries_;
+  std::set<uint64_t> archive_asked_for_;  // The directories of the last question.
   bool goes_back_ = false;
   WaitingLog outage_log_{"the member has no leader"};
 

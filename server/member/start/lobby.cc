@@ -291,7 +291,8 @@ class Lobby {
     KEEL_RETURN_IF_ERROR(data_.join_file().Update([](joining::Record& record) { record.set_is_new(true); }));
     const absl::StatusOr<uint32_t> size = ReadClusterSize(config_);
     if (!size.ok()) return Wait(situation, "the member cannot read the size of the cluster", size.status().message());
-    KEEL_ASSIGN_OR_RETURN(const Applicant after, RunRound(*size));
+    Survey survey;
+    KEEL_ASSIGN_OR_RETURN(const Applicant after, RunRound(*size, &survey));
     if (const std::optional<joining::Standing>& grant = after.grant(); grant.has_value()) {
       Joined joined{.cluster_id = grant->cluster_id(), .member_id = grant->granted_id()};
       AddPeersOf(*grant, joined.member_id, &joined.peers);
@@ -301,13 +302,12 @@ class Lobby {
 
     config_.initial_cluster_token = absl::StrCat(Random::EntropySeed());  // The cluster id follows from it.
     data_.Close();
-    const absl::Status prepared = PrepareFirstState(config_, &gone_back_);
+    const absl::Status prepared = PrepareFirstState(config_, survey, &gone_back_);
     if (prepared.ok()) return config_.restore_from.empty() ? Finish(data_.Create(std::nullopt)) : prepared;
     absl::SleepFor(kPauseAfterFailure);
-    const char* const reason =
-        config_.restore_from.empty()
-            ? "the archive may hold the cluster's writes, so the empty members need --restore-from"
-            : "the member has not loaded the data of --restore-from";
+    const char* const reason = config_.restore_from.empty()
+                                   ? "an archive or a backup may hold the cluster's writes, so it needs --restore-from"
+                                   : "the member has not loaded the data of --restore-from";
     KEEL_RETURN_IF_ERROR(Wait(situation, reason, prepared.message()));
     absl::MutexLock lock(&mu_);
     applicant_->Abandon();
@@ -315,7 +315,7 @@ class Lobby {
   }
 
   // Returns a copy of the applicant after the round.
-  absl::StatusOr<Applicant> RunRound(uint32_t size) {
+  absl::StatusOr<Applicant> RunRound(uint32_t size, Survey* survey) {
     const joining::Record record = data_.join_file().record();
     Applicant::Round round;
     {
@@ -327,16 +327,17 @@ class Lobby {
                                                            .observes_from = observes_from_,
                                                            .seed = Random::EntropySeed(),
                                                            .expects_cluster = expects_cluster_,
-                                                           .restores = !config_.restore_from.empty()},
+                                                           .restores = !config_.restore_from.empty(),
+                                                           .former_peers = FormerPeers(config_)},
                                         record);
       }
       round = applicant_->Begin(size, Clock::Real().Now());
     }
     KEEL_RETURN_IF_ERROR(ListenForCallers());
-    const Survey survey =
-        inquiry_.peers().Ask(round, {record.former_peer_urls().begin(), record.former_peer_urls().end()});
+    *survey = inquiry_.peers().Ask(round, {record.former_peer_urls().begin(), record.former_peer_urls().end()});
+    if (round.to.empty() && !survey->answers.empty()) inquiry_.WeighArchiveFor(*survey);
     absl::MutexLock lock(&mu_);
-    applicant_->End(survey, Clock::Real().Now());
+    applicant_->End(*survey, Clock::Real().Now());
     return *applicant_;
   }
 
@@ -406,6 +407,7 @@ class Lobby {
     if (own_.cluster_id() != 0) return own_;
     if (applicant_ == nullptr) return absl::UnavailableError("the member has no data at hand");
     joining::Standing standing = applicant_->Answer(request);
+    inquiry_.DescribeArchive(&standing);
     KEEL_RETURN_IF_ERROR(data_.join_file().Update([&promise = applicant_->record()](joining::Record& saved) {
       saved.set_promised_name(promise.promised_name());
       saved.set_promised_attempt(promise.promised_attempt());

@@ -9,6 +9,7 @@
 #include <iomanip>
 #include <map>
 #include <sstream>
+#include <vector>
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -17,6 +18,7 @@
 #include "base/small_file.h"
 #include "base/status_macros.h"
 #include "server/cluster/joining/layout.h"
+#include "server/member/bootstrap.h"
 #include "storage/disk.h"
 
 namespace keel::server {
@@ -48,13 +50,20 @@ std::string VolumeNotePath(const std::string& folder, const Config& config) {
   return absl::StrCat(folder, "/", absl::BytesToHexString(hash.Finish().substr(0, 8)), kVolumeNoteExtension);
 }
 
+std::vector<std::filesystem::path> ListVolumeNotes(const std::string& folder) {
+  std::vector<std::filesystem::path> paths;
+  std::error_code error;
+  for (std::filesystem::directory_iterator file(folder, error); file != end(file); file.increment(error)) {
+    if (file->path().extension() == kVolumeNoteExtension) paths.push_back(file->path());
+  }
+  return paths;
+}
+
 // Programs that start members in temporary directories would otherwise leave notes without end.
 void RemoveOldestVolumeNotes(const std::string& folder) {
   std::multimap<std::filesystem::file_time_type, std::filesystem::path> notes;
   std::error_code error;
-  for (std::filesystem::directory_iterator file(folder, error); file != end(file); file.increment(error)) {
-    if (file->path().extension() == kVolumeNoteExtension) notes.emplace(file->last_write_time(error), file->path());
-  }
+  for (const std::filesystem::path& path : ListVolumeNotes(folder)) notes.emplace(last_write_time(path, error), path);
   for (; notes.size() > kVolumeNotesMax; notes.erase(notes.begin()))
     std::filesystem::remove(notes.begin()->second, error);
 }
@@ -64,12 +73,12 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
-       << note.has_served << " " << note.was_emptied << "\n";
+       << note.has_served << " " << note.was_emptied << " " << std::quoted(AbsoluteDir(config.data_dir)) << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
   }
-  for (const std::string& name : note.members) text << std::quoted(name) << "\n";
+  for (const auto& [name, directory_id] : note.members) text << std::quoted(name) << " " << directory_id << "\n";
   const std::string path = VolumeNotePath(folder, config);
   const bool is_new = ::access(path.c_str(), F_OK) != 0;
   KEEL_RETURN_IF_ERROR(storage::ReplaceFile(storage::Disk::Real(), path, text.str()));
@@ -92,7 +101,7 @@ void DescribeProgress(const storage::StateStore& store, VolumeNote* note) {
   if (LayoutOf(store).has_rollback()) note->restored_revision = store.current_revision().value();
   note->members.clear();
   for (const storage::MemberRecord& member : store.members()) {
-    if (!member.name.empty() && member.id != note->member_id) note->members.push_back(member.name);
+    if (!member.name.empty() && member.id != note->member_id) note->members[member.name] = member.directory.id;
   }
 }
 
@@ -101,20 +110,69 @@ bool LacksMount(const VolumePlace& noted, const VolumePlace& now) {
   return noted.mounts > 0 && (!noted.within.ends_with(now.within) || now.point_size < noted.point_size);
 }
 
+std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
+  VolumeNote note{.path = path};
+  std::istringstream text(ReadSmallFile(note.path).value_or(""));
+  text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
+      note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied >>
+      std::quoted(note.data_dir);
+  for (VolumePlace& place : note.places)
+    text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
+  if (text.fail()) return std::nullopt;
+  for (std::string name; text >> std::quoted(name);) text >> note.members[name];
+  return note;
+}
+
+std::vector<VolumeNote> ReadAllVolumeNotes() {
+  std::vector<VolumeNote> notes;
+  for (const std::filesystem::path& path : ListVolumeNotes(VolumeNoteFolder(/*creates=*/false).value_or(""))) {
+    if (std::optional<VolumeNote> note = ReadVolumeNoteAt(path); note.has_value()) notes.push_back(*std::move(note));
+  }
+  return notes;
+}
+
+// Returns true if the directory has run on this host and was deleted, as when a script wipes a test cluster.
+bool IsWipedHere(uint64_t directory_id, const std::vector<VolumeNote>& notes) {
+  bool is_wiped = false;
+  for (const VolumeNote& note : notes) {
+    if (note.directory_id != directory_id) continue;
+    const std::optional<VolumePlace> now = FindVolumePlace(note.data_dir);
+    if (storage::DataDir::HasIdentity(note.data_dir).value_or(true) || !now.has_value() ||
+        LacksMount(note.places[0], *now))
+      return false;
+    is_wiped = true;
+  }
+  return is_wiped;
+}
+
 }  // namespace
 
 std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   const absl::StatusOr<std::string> folder = VolumeNoteFolder(/*creates=*/false);
-  if (!folder.ok()) return std::nullopt;
-  VolumeNote note{.path = VolumeNotePath(*folder, config)};
-  std::istringstream text(ReadSmallFile(note.path).value_or(""));
-  text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
-      note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied;
-  for (VolumePlace& place : note.places)
-    text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
-  if (text.fail()) return std::nullopt;
-  for (std::string name; text >> std::quoted(name);) note.members.push_back(name);
-  return note;
+  return folder.ok() ? ReadVolumeNoteAt(VolumeNotePath(*folder, config)) : std::nullopt;
+}
+
+std::set<std::string> FormerPeers(const Config& config) {
+  std::optional<VolumeNote> note = ReadVolumeNote(config);
+  if (!note.has_value() || config.form_empty || !config.restore_from.empty()) return {};
+  if (config.join.empty() && note->cluster_id != ComputeIds(config).cluster_id) return {};
+  for (const InitialMember& initial : config.initial_cluster) note->members.erase(initial.name);
+  if (note->members.empty()) return {};
+  const std::vector<VolumeNote> notes = ReadAllVolumeNotes();
+  std::set<std::string> names;
+  for (const auto& [name, directory_id] : note->members) {
+    if (directory_id != 0 && !IsWipedHere(directory_id, notes)) names.insert(name);
+  }
+  return names;
+}
+
+std::optional<VolumeNote> FindNoteOfDirectory(const std::string& data_dir, uint64_t directory_id) {
+  for (VolumeNote& note : ReadAllVolumeNotes()) {
+    std::error_code ignored;
+    if (note.directory_id == directory_id && std::filesystem::equivalent(note.data_dir, data_dir, ignored))
+      return std::move(note);
+  }
+  return std::nullopt;
 }
 
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,

@@ -4,12 +4,13 @@
 // is not mounted would look like a first start or a lost log, and an old copy on another one like the member's data.
 //
 // The note is a text file in $CACHE_DIRECTORY, which systemd provides, or else in /var/tmp/keel-UID. Its first line has
-// the numbers of a VolumeNote, the next three have a VolumePlace each, and the others the members' names.
+// the numbers and the data directory of a VolumeNote, the next three have a VolumePlace each, and the others a member.
 
 #include <array>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
-#include <vector>
 #include "proto/joining.pb.h"
 #include "server/member/config.h"
 #include "server/member/start/mount_table.h"
@@ -31,7 +32,8 @@ struct VolumeNote {
   bool has_served = false;            // The directory has applied an entry here, in any of its runs.
   bool was_emptied = false;           // The directory is still blank, and another one has served its cluster here.
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
-  std::vector<std::string> members = {};
+  std::string data_dir = {};          // It is absolute.
+  std::map<std::string, uint64_t> members = {};  // The directory ids of the other members, by name.
 };
 
 // Returns nullopt if the member has no note that can be read.
@@ -40,6 +42,12 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config);
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
                  int64_t started_at);
 void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store);
+
+// Returns the members that have served with this emptied one, may still have the data, and are not in
+// --initial-cluster. Returns none if the flags ask for a new cluster.
+std::set<std::string> FormerPeers(const Config& config);
+// Returns the note of a member that has run on this very directory, under any name.
+std::optional<VolumeNote> FindNoteOfDirectory(const std::string& data_dir, uint64_t directory_id);
 
 struct FoundOnVolumes {
   const joining::Standing& own;  // Its directory id is zero if the directory is empty.

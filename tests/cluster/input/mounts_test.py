@@ -45,6 +45,18 @@ class Mounts(Case):
         eventually(lambda: server.ctl("put", "a", "1").returncode == 0)
         self.assertEqual(["MEMBER" in os.listdir(name) for name in ("volume", "mount point")], [True, False])
 
+    def test_a_start_on_a_full_disk_waits_for_room(self):
+        server = self.started()
+        server.do("put", "a", "1")
+        server.stop()
+        os.mkdir("full")
+        server.set("--data-dir=full/data")
+        fill = f"cp -a {server.name} full/data && rm -f full/data/RESERVE && ! cat /dev/zero > full/filler"
+        server.launch(*after_mounting("-t tmpfs -o size=300m none full && " + fill))
+        eventually(lambda: re.search("the member is waiting.*No space left", server.log()))
+        os.remove(f"/proc/{server.process.pid}/cwd/full/filler")
+        eventually(lambda: server.ctl("get", "a").text == "a\n1\n")
+
     def await_volume(self, server, *before, env=None):
         """Checks that the member waits, and returns the note that it names."""
         server.launch(*before, env=env)

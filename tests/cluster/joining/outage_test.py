@@ -413,3 +413,15 @@ class IdentityTest(OutageCase):
             self.assertEqual(copy.do("del", "kept"), "1\n")
         self.assertTrue(all(map(self.has, members)))
         self.assertNotIn("rejected connection", members[1].log())
+
+    def test_a_drill_refuses_the_original_directory(self):
+        (a,) = self.launch(*self.static(1))
+        self.put(a)
+        a.stop()
+        drill = Server(self, "--drill", f"--data-dir={a.name}")
+        self.refuses(drill, "the member itself has run on")
+        drill.set(f"--data-dir={drill.name}")
+        for _ in range(2):
+            shutil.copytree(a.name, drill.name)
+            lose(*self.launch(drill))
+        self.assertTrue(self.has(*self.launch(a)))

@@ -199,7 +199,7 @@ TEST_F(QuotaTest, AStartGetsTheReservesRoomOrIsRefused) {
   const absl::Status refused = DiskReserve(data_, &clock_).CheckStart(true);
   EXPECT_EQ(refused.code(), absl::StatusCode::kResourceExhausted);
   EXPECT_NE(refused.ToString().find("Disk quota exceeded"), std::string::npos) << refused;
-  EXPECT_NE(refused.ToString().find("make room and start again"), std::string::npos) << refused;
+  EXPECT_NE(refused.ToString().find("make room"), std::string::npos) << refused;
 }
 
 }  // namespace

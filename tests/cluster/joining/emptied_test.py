@@ -1,0 +1,94 @@
+"""What any member knows of an earlier cluster keeps empty members from passing over its writes (docs/joining.md)."""
+
+import os
+import shutil
+
+from harness import KEELCTL, b64, run
+from members import lose
+from outage_test import QUICK, OutageCase, kill
+
+
+def restart(member, *flags):
+    kill(member)
+    member.set(*flags)
+    member.launch()
+
+
+class ArchivesTest(OutageCase):
+    def archive(self, member, key="kept"):
+        self.put(member, key)
+        revision = member.call("kv/range", key=b64(key))["header"]["revision"]
+        self.wait(lambda: f"revision {revision} " in run(KEELCTL, "archive", "status", member.settings["archive-dir"]).text)
+
+    def test_the_archives_of_empty_members_count(self):
+        a, b, c = members = self.members(3, *QUICK)
+        for member, folder in (a, "short"), (c, "long"):
+            member.set(f"--archive-dir={folder}", "--archive-interval=100ms")
+        self.launch(*members)
+        self.archive(a, "early")
+        a.stop()
+        self.archive(c)
+        lose(b, c)
+        os.rename("long", "unmounted")
+        for member in members:
+            member.launch()
+        self.advice("the archive of n11 has not been read", *members)
+        os.rename("unmounted", "long")
+        self.advice("restore the --archive-dir of n11", *members)
+
+        lose(a)
+        del a.settings["archive-dir"], a.settings["archive-interval"]
+        a.launch()
+        self.says(a, "but n11 has --restore-from, or an --archive-dir")
+        restart(a, "--archive-dir=short", "--restore-from=short")
+        self.says(a, "copy its files into short")
+        shutil.copytree("long", "short", dirs_exist_ok=True)
+        self.assertTrue(self.has(a))
+
+    def test_a_restore_flag_on_another_member_forms_no_empty_cluster(self):
+        a, _, c = members = self.members(3, *QUICK)
+        c.set("--restore-from=backup")
+        for member in members:
+            member.launch()
+        self.says(a, "but n11 has --restore-from")
+        restart(a, "--form-empty")
+        self.ready(*members)
+
+
+class FirstMemberTest(OutageCase):
+    """The cluster has grown from one member, whose flags still name no other."""
+
+    def test_it_waits_for_those_that_have_joined_it(self):
+        a, b, c = self.members(3, *QUICK, size=1)
+        self.launch(a)
+        a.do("cluster", "resize", "3")
+        self.launch(b, c)
+        self.advice("has 3 of 3 wanted voters", a)
+        self.put(a)
+        kill(b, c)
+        a.stop()
+        lose(a)
+        a.launch()
+        self.says(a, "n10, n11; start them, or restart this member with --form-empty")
+
+        restart(a, "--form-empty")
+        self.assertFalse(self.has(a))
+        self.launch(b, c)
+        self.advice("--join leads only to cluster", a)
+        kill(b)
+        self.advice("the quorum is lost", c)
+        self.assertEqual(a.log()[a.log_start:].count("ready to serve"), 1)
+
+    def test_it_waits_for_an_added_member_unless_that_is_wiped_too(self):
+        (a,), (b,) = self.launch(*self.static(1)), self.static(1)
+        a.do("member", "add", b.name, f"--peer-urls={b.peer_url}")
+        b.set(f"--initial-cluster={a.name}={a.peer_url},{b.name}={b.peer_url}", "--initial-cluster-state=existing")
+        self.launch(b)
+        self.put(a)
+        kill(b)
+        a.stop()
+        lose(a)
+        a.launch()
+        self.says(a, f"has served with {b.name}")
+        lose(b)
+        self.assertFalse(self.has(a))
