@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <future>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/clock.h"
@@ -15,6 +16,7 @@ namespace {
 
 // Of `health --wait`: servers that start are there within seconds.
 constexpr absl::Duration kBetweenChecks = absl::Milliseconds(100);
+constexpr absl::Duration kVoteCheckTimeout = absl::Seconds(2);
 
 // Healthy: a linearizable read succeeds there, and no alarm is active.
 EndpointHealth CheckHealth(Client& client, const std::string& endpoint) {
@@ -73,6 +75,16 @@ std::string WhoHasNotStarted(Client& client) {
   return "";
 }
 
+// Returns an endpoint whose new member serves but does not vote yet, or an empty string. A loop that replaces one member
+// after the other must not go on before it votes.
+std::string WhoLacksItsVote(const GlobalFlags& flags, const std::vector<std::string>& endpoints) {
+  for (const std::string& endpoint : endpoints) {
+    const auto page = HttpGet(endpoint, "/readyz/non_learner", flags.tls, kVoteCheckTimeout, {.takes_any_status = true});
+    if (page.ok() && absl::StrContains(page->body, "not supported for learner")) return endpoint;
+  }
+  return "";
+}
+
 Outcome RunHealth(Context& context, bool whole_cluster, const std::string& wait, bool over_http) {
   absl::Duration patience;
   if (!ReadDurationFlag(wait, &patience) || patience < absl::ZeroDuration()) {
@@ -92,13 +104,15 @@ Outcome RunHealth(Context& context, bool whole_cluster, const std::string& wait,
     if (endpoints.ok()) rows = CheckAll(check_one, *endpoints);
     const bool healthy =
         endpoints.ok() && std::all_of(rows.begin(), rows.end(), [](const EndpointHealth& row) { return row.healthy; });
-    if (waits && (!healthy || !missing.empty()) && Clock::Real().Now() < give_up) {
+    const std::string voteless = waits && healthy ? WhoLacksItsVote(context.flags, *endpoints) : "";
+    if (waits && (!healthy || !missing.empty() || !voteless.empty()) && Clock::Real().Now() < give_up) {
       absl::SleepFor(kBetweenChecks);
       continue;
     }
     if (!endpoints.ok()) return Outcome::Of(endpoints.status());
     for (EndpointHealth& row : rows) row.error = WithReasonToWait(row.error, row.endpoint, context.flags.tls);
     PrinterFor(context)->Health(rows);
+    if (!voteless.empty()) context.err << "Warning: " << voteless << " does not vote yet, so stop no other member\n";
     if (!healthy) return {kExitError, "unhealthy cluster"};
     return missing.empty() ? Outcome::Ok() : Outcome{kExitError, missing};
   }
@@ -159,7 +173,7 @@ void AddEndpointCommands(CLI::App& app, Context& context, Outcome& outcome) {
       AddCommand(*endpoint, "health", "whether each endpoint commits", Formats::kNoProtobuf, context, outcome,
                  [&context, whole_cluster, wait, http] { return RunHealth(context, *whole_cluster, *wait, *http); });
   health->add_flag("--http", *http, "ask the page /health, which needs no login");
-  health->add_option("--wait", *wait, "ask again until all are healthy, for so long (such as 30s)")
+  health->add_option("--wait", *wait, "ask again until all are healthy and new members vote, for so long (such as 30s)")
       ->type_name("DURATION");
   AddCommand(*endpoint, "status", "where each endpoint stands", Formats::kNoProtobuf, context, outcome,
              [&context, whole_cluster] { return RunStatus(context, *whole_cluster); });

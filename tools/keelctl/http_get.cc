@@ -47,7 +47,7 @@ absl::StatusOr<HttpPage> HttpGet(const std::string& endpoint, const std::string&
   curl.Set(CURLOPT_URL, address);
   if (url.is_unix()) curl.Set(CURLOPT_UNIX_SOCKET_PATH, url.path);
   curl.Set(CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1);  // A member that waits before its start serves no HTTP/2.
-  curl.Set(CURLOPT_FAILONERROR, true);
+  curl.Set(CURLOPT_FAILONERROR, !options.takes_any_status);
   curl.SetTimeout(timeout);
   curl.ReceiveBody(&page.body, options.bytes_max);
   if (!options.bearer_token.empty()) {

@@ -24,6 +24,7 @@ struct HttpPage {
 struct HttpGetOptions {
   std::string bearer_token = {};
   size_t bytes_max = 64u << 20;
+  bool takes_any_status = false;  // The page of a failed probe is no error.
 };
 
 // `endpoint` as a Client takes it; unix sockets too. kUnavailable names the endpoint and the cause; also for a status

@@ -20,7 +20,9 @@ class HealingTest(JoinCase):
         a.do("put", "kept", "yes")
         ids = {listed(a)["n11"]["ID"]}
         lose(c)
-        self.launch(c)
+        c.launch()
+        self.assertEqual(c.ctl("endpoint", "health", "--wait=1m").returncode, 0)
+        self.assertEqual(c.probe("/readyz/non_learner"), 200)
         ids.add(listed(c)["n11"]["ID"])
         c.stop()
         shutil.copytree(c.name, "copy")

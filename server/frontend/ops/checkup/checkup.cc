@@ -314,7 +314,8 @@ class Examination {
           "few seconds (docs/outage.md)");
     } else if (voters > 1 && following == quorum) {
       Say(Severity::kWarning, "quorum", absl::StrCat(text, ": one more failure stops the cluster"),
-          voters == 2 ? "add a third voter: two tolerate no failure" : "bring the others back, or replace them");
+          voters == 2 ? "add a third voter: two tolerate no failure; a member that has just joined votes by itself soon"
+                      : "bring the others back, or replace them");
     } else if (voters > 1 && voters % 2 == 0) {
       Say(Severity::kWarning, "quorum", absl::StrCat(text, ": an even number"),
           absl::StrCat(voters, " voters tolerate no more failures than ", voters - 1, "; add one or remove one"));
