@@ -79,6 +79,9 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   for (const joining::Standing* const member : archivists) {
     if (member->archive_is_unread())
       absl::StrAppend(&loss, "; the archive of ", member->name(), " has not been read, and may hold more");
+    else if (member->expects_restore() && member->archived_index() == 0 && !member->archive_has_later_history())
+      absl::StrAppend(&loss, "; the --restore-from of ", member->name(),
+                      " may hold more, so compare the revisions in `keelctl snapshot status` and `endpoint status`");
   }
   if (const auto archivist = std::ranges::find_if(archivists, &joining::Standing::archive_has_later_history);
       archivist != archivists.end()) {
@@ -141,6 +144,18 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   }
   const joining::Standing& archivist = *std::ranges::max(fellows.Archivists(), {}, &joining::Standing::archived_index);
   const joining::Standing* const best = fellows.Newest(HasToken);
+  const joining::Standing* const restored =
+      fellows.Newest([](const auto& each) { return AwaitsAdmission(each) && HasState(each); });
+  // A new directory has only the first entry.
+  if (restored != nullptr &&
+      restored->applied_index() >
+          std::max<uint64_t>({1, archivist.archived_index(), best != nullptr ? best->last_index() : 0})) {
+    way->step = WayOut::Step::kRestore;
+    return absl::StrAppend(&way->advice, "stop the members with former data and restore them like ", restored->name(),
+                           ", whose backup reaches further ", kRestoreSection, ". ",
+                           LossAfter(restored->applied_index(), fellows, absent),
+                           ". If the backup is of another cluster, stop the restored members and ask again");
+  }
   if (best != nullptr) {
     ChooseMember(*best, fellows, way);
     absl::StrAppend(&way->finding, "; of the members that answer, ", best->name(), " has the newest log (term ",

@@ -298,17 +298,23 @@ class Lobby {
       AddPeersOf(*grant, joined.member_id, &joined.peers);
       return Finish(data_.Create(std::move(joined)));
     }
-    if (!after.founds()) return after.hurries() ? absl::OkStatus() : Wait(situation, after.waits_for());
+    if (!after.founds()) {
+      if (after.hurries()) return absl::OkStatus();
+      if (Clock::Real().Now() >= keeps_reason_until_) return Wait(situation, after.waits_for());
+      absl::SleepFor(kLobbyPauseMax);
+      return absl::OkStatus();
+    }
 
     config_.initial_cluster_token = absl::StrCat(Random::EntropySeed());  // The cluster id follows from it.
     data_.Close();
     const absl::Status prepared = PrepareFirstState(config_, survey, &gone_back_);
     if (prepared.ok()) return config_.restore_from.empty() ? Finish(data_.Create(std::nullopt)) : prepared;
-    absl::SleepFor(kPauseAfterFailure);
     const char* const reason = config_.restore_from.empty()
                                    ? "an archive or a backup may hold the cluster's writes, so it needs --restore-from"
                                    : "the member has not loaded the data of --restore-from";
     KEEL_RETURN_IF_ERROR(Wait(situation, reason, prepared.message()));
+    absl::SleepFor(kPauseAfterFailure);
+    keeps_reason_until_ = Clock::Real().Now() + kPauseAfterFailure;
     absl::MutexLock lock(&mu_);
     applicant_->Abandon();
     return absl::OkStatus();
@@ -437,8 +443,9 @@ class Lobby {
   ArchivedRun archived_run_{&config_};
   absl::Time next_look_ = absl::InfinitePast();
   absl::Time observes_from_ = absl::InfinitePast();
-  std::map<uint64_t, absl::Time> told_at_;        // By Standing.process.
-  std::map<uint64_t, std::string> borrowed_for_;  // The last question that each member has answered.
+  absl::Time keeps_reason_until_ = absl::InfinitePast();  // The next agreement must not hide why a forming has failed.
+  std::map<uint64_t, absl::Time> told_at_;                // By Standing.process.
+  std::map<uint64_t, std::string> borrowed_for_;          // The last question that each member has answered.
   std::string gone_back_;
   bool has_copied_ = false;
   bool refuses_clients_ = false;

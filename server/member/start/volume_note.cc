@@ -73,7 +73,8 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
-       << note.has_served << " " << note.was_emptied << " " << std::quoted(AbsoluteDir(config.data_dir)) << "\n";
+       << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " "
+       << std::quoted(AbsoluteDir(config.data_dir)) << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -115,7 +116,7 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
       note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied >>
-      std::quoted(note.data_dir);
+      note.replaced_id >> std::quoted(note.data_dir);
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;
@@ -135,14 +136,24 @@ std::vector<VolumeNote> ReadAllVolumeNotes() {
 bool IsWipedHere(uint64_t directory_id, const std::vector<VolumeNote>& notes) {
   bool is_wiped = false;
   for (const VolumeNote& note : notes) {
-    if (note.directory_id != directory_id) continue;
+    if (note.directory_id != directory_id && note.replaced_id != directory_id) continue;
     const std::optional<VolumePlace> now = FindVolumePlace(note.data_dir);
-    if (storage::DataDir::HasIdentity(note.data_dir).value_or(true) || !now.has_value() ||
-        LacksMount(note.places[0], *now))
-      return false;
-    is_wiped = true;
+    const auto identity = storage::DataDir::ReadIdentity(note.data_dir);
+    is_wiped = identity.ok() && identity->value_or(storage::MemberIdentity()).directory_id != directory_id &&
+               now.has_value() && !LacksMount(note.places[0], *now);
+    if (!is_wiped) break;
   }
   return is_wiped;
+}
+
+std::set<std::string> MembersThatMayHaveData(const VolumeNote& note) {
+  if (note.members.empty()) return {};
+  const std::vector<VolumeNote> notes = ReadAllVolumeNotes();
+  std::set<std::string> names;
+  for (const auto& [name, directory_id] : note.members) {
+    if (directory_id == 0 || !IsWipedHere(directory_id, notes)) names.insert(name);
+  }
+  return names;
 }
 
 }  // namespace
@@ -157,13 +168,7 @@ std::set<std::string> FormerPeers(const Config& config) {
   if (!note.has_value() || config.form_empty || !config.restore_from.empty()) return {};
   if (config.join.empty() && note->cluster_id != ComputeIds(config).cluster_id) return {};
   for (const InitialMember& initial : config.initial_cluster) note->members.erase(initial.name);
-  if (note->members.empty()) return {};
-  const std::vector<VolumeNote> notes = ReadAllVolumeNotes();
-  std::set<std::string> names;
-  for (const auto& [name, directory_id] : note->members) {
-    if (directory_id != 0 && !IsWipedHere(directory_id, notes)) names.insert(name);
-  }
-  return names;
+  return MembersThatMayHaveData(*note);
 }
 
 std::optional<VolumeNote> FindNoteOfDirectory(const std::string& data_dir, uint64_t directory_id) {
@@ -185,6 +190,11 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   note.was_emptied = former.has_value() && former->cluster_id == note.cluster_id && !note.has_served &&
                      (former->has_served || former->was_emptied) && store.applied().index <= 1 &&
                      store.current_revision().value() <= 1;
+  // A note from the first seconds of a cluster may not name all members yet.
+  if (note.was_emptied && former.has_value() && former->members.size() + 1 >= store.members().size())
+    note.was_emptied = !MembersThatMayHaveData(*former).empty();
+  if (former.has_value())
+    note.replaced_id = former->directory_id == note.directory_id ? former->replaced_id : former->directory_id;
   DescribeProgress(store, &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);

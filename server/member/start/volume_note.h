@@ -30,7 +30,8 @@ struct VolumeNote {
   int64_t started_at = 0;             // As in joining::Record.
   int64_t restored_revision = 0;      // It is the revision at `applied_index` if the cluster has ever had a rollback.
   bool has_served = false;            // The directory has applied an entry here, in any of its runs.
-  bool was_emptied = false;           // The directory is still blank, and another one has served its cluster here.
+  bool was_emptied = false;           // The directory is still blank, and a former peer may have its cluster's data.
+  uint64_t replaced_id = 0;           // The directory that has run here before this one, or zero.
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
   std::string data_dir = {};          // It is absolute.
   std::map<std::string, uint64_t> members = {};  // The directory ids of the other members, by name.

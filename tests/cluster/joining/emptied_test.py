@@ -51,6 +51,8 @@ class ArchivesTest(OutageCase):
         for member in members:
             member.launch()
         self.says(a, "but n11 has --restore-from")
+        self.wait(lambda: "n9 is forming the cluster" in c.log())
+        self.assertIn("so it needs --restore-from", a.ctl("--command-timeout=1s", "doctor").text)
         restart(a, "--form-empty")
         self.ready(*members)
 

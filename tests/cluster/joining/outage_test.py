@@ -312,6 +312,7 @@ class ConsentTest(OutageCase):
             member.set("--restore-from=backup")
             member.launch()
         self.advice("It reaches n11 .*--restore-from waits", a, b)
+        self.advice("the --restore-from of n9 may hold more", a, b, c)
         lose(c)
         c.launch()
         self.assertTrue(self.has(a))

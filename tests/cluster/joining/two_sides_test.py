@@ -13,6 +13,13 @@ def send(number, *members):
         member.process.send_signal(number)
 
 
+def restore(*members):
+    for member in members:
+        must(KEELCTL, "snapshot", "restore", "backup", f"--data-dir={member.name}", f"--name={member.name}",
+             "--initial-cluster=" + member.settings["initial-cluster"], f"--initial-advertise-peer-urls={member.peer_url}")
+        member.launch()
+
+
 class TwoSidesTest(OutageCase):
     def recover(self, member):
         member.set(self.advice(r"--recover=\S+", member)[0])
@@ -87,17 +94,37 @@ class TwoSidesTest(OutageCase):
         self.put(c)
         lose(a, b)
         self.advice("the quorum is lost", c)
-        cluster = ",".join(f"{member.name}={member.peer_url}" for member in members)
-        for member in a, b:
-            must(KEELCTL, "snapshot", "restore", "backup", f"--data-dir={member.name}", f"--name={member.name}",
-                 f"--initial-cluster={cluster}", f"--initial-advertise-peer-urls={member.peer_url}")
-            member.launch()
+        restore(a, b)
         self.says(a, "runs with its data from before the restore")
         self.advice(f"(?s)a restore waits.*restart {c.name} with --recover=", *members)
         c.stop()
         self.assertEqual((self.has(a, "saved"), self.has(a)), (True, False))
         self.refuses(c, "two clusters")
         self.advice("(?s)takes no part.*may hold writes that this cluster lacks", a, b)
+
+    def test_doctor_prefers_a_restore_to_the_lagging_member_that_it_has_left_out(self):
+        a, b, c = members = self.launch(*self.static(3))
+        c.stop()
+        self.put(a)
+        a.do("snapshot", "save", "backup")
+        lose(a, b)
+        c.launch()
+        self.advice("the quorum is lost", c)
+        restore(a, b)
+        self.advice("stop the members with former data.*whose backup reaches further", *members)
+        c.stop()
+        self.assertTrue(self.has(a))
+
+    def test_a_majority_begins_anew_if_all_members_were_wiped_on_this_host(self):
+        a, b, _ = members = self.launch(*self.static(3))
+        self.put(a)
+        self.assertTrue(all(map(self.has, members)))
+        for member in members:
+            member.stop()
+        lose(*members)
+        a.launch()
+        self.says(a, "a founding needs 2")
+        self.launch(b)
 
     def test_emptied_members_wait_for_the_one_that_may_have_the_data(self):
         a, b, c = members = self.launch(*self.static(3))
