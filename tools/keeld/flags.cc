@@ -233,8 +233,14 @@ absl::Status ApplyFile(const std::string& path, CommandLine* line) {
   for (const std::string& key : file->unknown_keys) {
     line->warnings.push_back(absl::StrCat("unrecognized key in ", path, ": ", key));
   }
+  std::set<std::string> seen;
   for (const auto& [name, value] : file->settings) {
     const Flag* const flag = FindFlag(name);
+    if (!seen.insert(name).second) line->warnings.push_back(absl::StrCat(path, ": ", name, " is set more than once"));
+    if (const absl::Duration time = ReadDuration(value).value_or(absl::ZeroDuration());
+        flag->kind == FlagKind::kDuration && time > absl::ZeroDuration() && time < absl::Milliseconds(1)) {
+      line->warnings.push_back(absl::StrCat(path, ": ", name, " is only ", value, "; its unit may be missing"));
+    }
     if (flag->kind == FlagKind::kBool && !ReadBool(value).has_value()) {
       return absl::FailedPreconditionError(absl::StrCat(path, ": ", name, ": '", value, "' is neither true nor false"));
     }
@@ -256,6 +262,10 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
   if (const std::string path = ConfigFilePath(given, environment); !path.empty()) {
     line.file = path;
     KEEL_RETURN_IF_ERROR(ApplyFile(path, &line));
+    for (const Given& setting : given) {
+      if (line.action == CommandLine::Action::kCheck && setting.flag->name != "config-file")
+        line.warnings.push_back(absl::StrCat("--", ToAbsl(setting.flag->name), " is ignored, because there is a file"));
+    }
     return line;
   }
   KEEL_RETURN_IF_ERROR(ApplyDefaults(environment, given, &line));

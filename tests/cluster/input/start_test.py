@@ -87,6 +87,14 @@ class Start(Case):
             self.assertEqual(run(*server.argv(), "--check").returncode, 1, flag)
             self.assertFalse(server.start(), flag)
 
+    def test_check_names_settings_that_do_not_work_as_written(self):
+        server = Server(self)
+        lines = [f"{name}: {server.fill(value)}" for name, value in server.settings.items()]
+        write("keel.yaml", "\n".join([*lines, "archive-retention: 0", "archive-retention: 1h", "scrub-interval: 24"]))
+        text = run(server.argv()[0], "--config-file=keel.yaml", "--archive-retention=0", "--check").text
+        for warning in "archive-retention is set more than once", "scrub-interval is only 24ns", "--archive-retention is ignored":
+            self.assertIn(warning, text)
+
     def test_check_knows_what_peers_demand(self):
         certify("ca", AUTHORITY, by="ca")
         server = Server(self, *serving("x", "peer-"), peer_scheme="https")
