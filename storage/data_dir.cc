@@ -260,8 +260,9 @@ absl::StatusOr<std::optional<MemberIdentity>> DataDir::ReadIdentity(const std::s
   KEEL_ASSIGN_OR_RETURN(const bool is_there, HasIdentity(path));
   if (!is_there) return std::nullopt;
   const absl::StatusOr<MemberIdentity> read = ReadIdentityFile(absl::StrCat(path, "/", kIdentityName));
-  if (read.ok()) return *read;
   const absl::StatusOr<MemberIdentity> copy = ReadIdentityFile(absl::StrCat(path, "/", kIdentityCopyName));
+  // The file is behind its copy if it has been put back after a start without it.
+  if (read.ok()) return copy.ok() && copy->directory_id == read->directory_id && copy->starts > read->starts ? *copy : *read;
   if (copy.ok() && absl::IsFailedPrecondition(read.status())) {
     // A newer version may not keep the copy. The file is this version's only if nothing but the format's digit differs.
     KEEL_ASSIGN_OR_RETURN(std::string text, ReadWhole(Disk::Real(), absl::StrCat(path, "/", kIdentityName)));

@@ -121,7 +121,8 @@ absl::StatusOr<std::optional<uint64_t>> ReadCurrent(const std::string& dir) {
   auto [end, parse_error] = std::from_chars(first, last, number);
   if (!std::string_view(name).starts_with(kPrefix) || parse_error != std::errc() || end != last || number == 0) {
     return absl::DataLossError(
-        absl::StrCat("state: ", path, " does not name a generation"));
+        absl::StrCat("state: ", path, " does not name a generation; if no peer repairs it and there is one folder gen-*, "
+                                      "write that name into the file"));
   }
   return number;
 }
