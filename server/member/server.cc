@@ -61,6 +61,7 @@
 #include "server/member/start/ancestry_keeper.h"
 #include "server/member/start/lobby.h"
 #include "server/member/start/lookout.h"
+#include "server/member/start/waiting_page.h"
 #include "server/member/start_check.h"
 #include "server/store/apply/applier.h"
 #include "server/store/auth/audit_log.h"
@@ -728,7 +729,13 @@ class ServerImpl final : public Server {
       tls_.Report({.client = of_clients, .peer = peers_->refused_handshakes()}, scrape);
     });
     AtStop([this] { listener_->StopAccepting(); });
-    opening_.emplace(root_hash_, data_.join_file.get(), &member_, &*store_, [this] { OpenToClients(); });
+    // A member that has just joined may be the only one to see an outage, and its own metrics are not served yet.
+    const auto show_advice = [this, shown = Metrics::Labels()](const std::string& obstacle) mutable {
+      const Metrics::Labels advice = lookout_->advice();
+      if (std::exchange(shown, advice) == advice) return;
+      for (auto* front : {&*client_front_, &*metrics_front_}) front->Refuse(obstacle, WaitingPage({}, obstacle, advice));
+    };
+    opening_.emplace(root_hash_, data_.join_file.get(), &member_, &*store_, [this] { OpenToClients(); }, show_advice);
     StopLater(opening_);
   }
 

@@ -27,6 +27,7 @@ struct StartFlags {
   uint64_t promised_index = 0;  // The consent holds only if the log is kept up to this entry.
   uint64_t cluster_id = 0;      // The ids that follow from --initial-cluster.
   uint64_t member_id = 0;
+  bool forms_empty = false;  // --form-empty
 };
 
 struct Situation {

@@ -79,7 +79,7 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   for (const joining::Standing* const member : archivists) {
     if (member->archive_is_unread())
       absl::StrAppend(&loss, "; the archive of ", member->name(), " has not been read, and may hold more");
-    else if (member->expects_restore() && member->archived_index() == 0 && !member->archive_has_later_history())
+    if (member->restores() && member->archived_index() == 0)
       absl::StrAppend(&loss, "; the --restore-from of ", member->name(),
                       " may hold more, so compare the revisions in `keelctl snapshot status` and `endpoint status`");
   }
@@ -178,6 +178,7 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     absl::StrAppend(&way->finding, ", but the archive reaches entry ", archivist.archived_index());
     absl::StrAppend(&way->advice, "restore the --archive-dir of ", archivist.name(), " ", kRestoreSection, ". ",
                     LossAfter(archivist.archived_index(), fellows, absent));
+    absl::StrAppend(&way->advice, ". First copy any archive/*.piece of the data directories into the archive");
     if (best != nullptr)
       absl::StrAppend(&way->advice, ". Only if the archive is unusable, ", CommandOf(*way, token_file));
   }

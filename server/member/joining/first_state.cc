@@ -29,13 +29,16 @@ absl::Status CheckMayBeginEmpty(const Config& config) {
 }
 
 absl::Status CheckOthersMayBeginEmpty(const Config& config, const Survey& others) {
-  const auto other = std::ranges::find_if(others.answers, &joining::Standing::expects_restore);
-  if (other == others.answers.end() || config.form_empty) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "all members are empty, but ", other->name(),
-      " has --restore-from, or an --archive-dir that holds an earlier cluster or cannot be checked; make that data "
-      "available to ",
-      config.name, " and restart it with --restore-from, or with --form-empty to begin without data"));
+  for (const joining::Standing& other : others.answers) {
+    if (!other.restores() && (!other.archive_objects() || config.form_empty)) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("all members are empty, but ", other.name(),
+                     other.restores() ? " has --restore-from"
+                                      : " has an --archive-dir that holds an earlier cluster or cannot be checked",
+                     "; make that data available to ", config.name, " and restart it with --restore-from, or ",
+                     other.restores() ? "remove the flag" : "use --form-empty", " to begin without data"));
+  }
+  return absl::OkStatus();
 }
 
 // Returns the highest revision in the members' archives. An archive that cannot be read counts as empty, because its
@@ -115,7 +118,9 @@ absl::Status PrepareFirstState(const Config& config, const Survey& others, std::
   if (restored->revision < options.archived_revision) {
     *gone_back = absl::StrCat("--restore-from has loaded revision ", restored->revision,
                               ", but the archive has later writes, up to revision ", options.archived_revision);
-    KEEL_LOG_WARN(*gone_back + "; to keep those, restore from the archive instead (docs/outage.md)");
+    KEEL_LOG_WARN(*gone_back +
+                  "; to keep those, restore them with `keelctl restore --history`, because this cluster now writes "
+                  "last (docs/outage.md, step 4)");
   }
   return absl::OkStatus();
 }

@@ -40,8 +40,14 @@ absl::StatusOr<std::string> HashRootPassword(const Config& config, int bcrypt_co
       absl::StrCat("--root-password-file=", config.root_password_file, ": ", hash.status().message()));
 }
 
-Opening::Opening(std::string root_hash, JoinFile* file, const Member* member, Store* store, std::function<void()> open)
-    : root_hash_(std::move(root_hash)), file_(*file), member_(*member), store_(*store), open_(std::move(open)) {
+Opening::Opening(std::string root_hash, JoinFile* file, const Member* member, Store* store, std::function<void()> open,
+                 std::function<void(const std::string&)> on_obstacle)
+    : root_hash_(std::move(root_hash)),
+      file_(*file),
+      member_(*member),
+      store_(*store),
+      open_(std::move(open)),
+      on_obstacle_(std::move(on_obstacle)) {
   const joining::Record record = file_.record();
   record.is_new() || (!root_hash_.empty() && !record.has_root()) ? job_.Start() : open_();
 }
@@ -55,6 +61,7 @@ absl::Duration Opening::Step() {
   }
   if (!obstacle.empty()) {
     log_.Say(obstacle);
+    on_obstacle_(obstacle);
     return kOpeningPoll;
   }
   if (!root_hash_.empty() && !member_.state->auth()->enabled()) {

@@ -21,7 +21,8 @@ class Opening {
  public:
   // `root_hash` is from HashRootPassword(). `open` is called once: within this call if there is nothing to wait for.
   // The pointers must live until Stop().
-  Opening(std::string root_hash, JoinFile* file, const Member* member, Store* store, std::function<void()> open);
+  Opening(std::string root_hash, JoinFile* file, const Member* member, Store* store, std::function<void()> open,
+          std::function<void(const std::string&)> on_obstacle);
 
   void Stop() { job_.Stop(); }
 
@@ -34,7 +35,8 @@ class Opening {
   const Member& member_;
   Store& store_;
   const std::function<void()> open_;
-  std::weak_ptr<bool> proposal_;  // It expires when the last proposal has been answered.
+  const std::function<void(const std::string&)> on_obstacle_;  // It is called at each look that does not open.
+  std::weak_ptr<bool> proposal_;                               // It expires when the last proposal has been answered.
   WaitingLog log_{"the member serves no clients yet"};
   Job job_{"opening", [this] { return Step(); }};
 };

@@ -4,6 +4,7 @@
 #include <memory>
 #include "absl/strings/str_cat.h"
 #include "server/member/bootstrap.h"
+#include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/catalog.h"
 #include "server/upkeep/archive/options.h"
 #include "server/upkeep/archive/spool.h"
@@ -67,7 +68,11 @@ void ArchivedRun::Compare(const joining::Record& record, Situation* situation) {
   const std::string& place = config_.archive_dir;
   if (place.empty() || !CanVote(own) || !situation->damage.empty()) return;
   if (own.cluster_id() == 0 && config_.join.empty() && !config_.form_empty) {
-    const auto find = [place, id = ComputeIds(config_).cluster_id] { return FindArchivedIndex(place, id); };
+    // The flags give another id than the cluster has once it has grown, or was restored with another token.
+    const auto find = [place, id = ComputeIds(config_).cluster_id,
+                       noted = ReadVolumeNote(config_).value_or(VolumeNote()).cluster_id] {
+      return std::max(FindArchivedIndex(place, id), noted != 0 && noted != id ? FindArchivedIndex(place, noted) : 0);
+    };
     situation->is_archived = Look("empty", find, situation) > 1;  // A member has the first entry before any founding.
   }
   if (!HasState(own)) return;

@@ -2,7 +2,6 @@
 
 #include <sys/stat.h>
 #include <algorithm>
-#include <filesystem>
 #include <utility>
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -15,6 +14,7 @@
 #include "server/member/member_encryption.h"
 #include "server/member/repair/peers_file.h"
 #include "server/member/start/ancestry_keeper.h"
+#include "server/member/start/drill_check.h"
 #include "server/member/start/mount_table.h"
 #include "storage/data_files.h"
 #include "storage/member_disk.h"
@@ -40,27 +40,6 @@ std::string MountsOf(const std::string& data_dir) {
 bool IsAbsence(absl::string_view damage) {
   return storage::IsDeviceError(absl::DataLossError(damage)) || absl::StrContains(damage, "No such file") ||
          absl::StrContains(damage, " is missing");
-}
-
-absl::Status CheckDrillHasNoLinks(const Config& config) {
-  for (const char* const part : {"/log", "/state"}) {
-    std::error_code ignored;
-    if (!config.drill || !std::filesystem::is_symlink(config.data_dir + part, ignored)) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat(config.data_dir, part,
-                     " is a link, which may lead to the original; for --drill, copy the directory with `cp -aL`"));
-  }
-  return absl::OkStatus();
-}
-
-absl::Status CheckIsNoOriginal(const Config& config) {
-  const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);
-  const std::optional<VolumeNote> note =
-      identity.has_value() ? FindNoteOfDirectory(config.data_dir, identity->directory_id) : std::nullopt;
-  if (!note.has_value()) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat("--drill is for a copy, but the member itself has run on ",
-                                                    config.data_dir, "; copy it with `cp -aL`, or remove ", note->path,
-                                                    " if it is a copy"));
 }
 
 // With its ids a member that cannot use its files answers its peers, which then do not recover without it.
@@ -208,8 +187,7 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
 
 absl::Status FoundData::OpenDir() {
   if (member_->data_dir != nullptr) return absl::OkStatus();
-  KEEL_RETURN_IF_ERROR(CheckDrillHasNoLinks(config_));
-  if (config_.drill) KEEL_RETURN_IF_ERROR(CheckIsNoOriginal(config_));
+  if (config_.drill) KEEL_RETURN_IF_ERROR(CheckIsSeparateCopy(config_.data_dir, join_file_->record()));
   if (!has_found_room_) KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
   has_found_room_ = true;
   KEEL_ASSIGN_OR_RETURN(member_->key_scope, UnlockDataDir(config_, keys_));
@@ -356,8 +334,9 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   Standing& own = found_.own;
   if (!note.has_value() || !CanVote(own) || !HasState(own) || !found_.damage.empty()) return;
   const uint64_t starts = member_->identity.starts;
-  // Two copies may have had the same number of starts.
-  const int64_t started_at = join_file_->record().started_at();
+  // Two copies may have had the same number of starts. The time of an earlier start shows only that JOIN is out of
+  // date.
+  const int64_t started_at = join_file_->record().start() == starts ? join_file_->record().started_at() : 0;
   const bool has_missed_start = starts < note->starts || (started_at != 0 && started_at < note->started_at);
   if (note->directory_id != own.directory_id()) {
     // A fresh restore has never been started.
@@ -472,7 +451,13 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
   const int64_t now = std::max(absl::ToUnixMicros(absl::Now()), join_file_->record().started_at() + 1);
   // The time only helps to tell copies apart, so a full disk must not stop the start here.
-  join_file_->Update([now](joining::Record& record) { record.set_started_at(now); }).IgnoreError();
+  join_file_
+      ->Update([&](joining::Record& record) {
+        record.set_started_at(now);
+        record.set_start(member_->identity.starts);
+        record.set_place(config_.drill ? "" : PlaceOfDirectory(config_.data_dir));
+      })
+      .IgnoreError();
   if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);

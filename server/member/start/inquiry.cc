@@ -76,8 +76,8 @@ void Inquiry::DescribeArchive(joining::Standing* own) const {
                              !(config_.archive_dir.empty() && config_.archive_command.empty()));
   if (own->cluster_id() != 0) return;
   own->set_archived_revision(reach.revision);
-  own->set_expects_restore(!config_.restore_from.empty() ||
-                           (!config_.archive_dir.empty() && reach.has_files && !config_.form_empty));
+  own->set_restores(!config_.restore_from.empty());
+  own->set_archive_objects(!config_.archive_dir.empty() && reach.has_files && !config_.form_empty);
 }
 
 void Inquiry::Complete(const joining::Record& record, absl::Time since, Situation* situation) const {
@@ -92,7 +92,8 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
                       .recover = UnlessExpired(ReadRecoveryToken(config_), absl::Now()),
                       .accept_data_loss = UnlessExpired(config_.accept_data_loss, absl::Now()),
                       .cluster_id = ids.cluster_id,
-                      .member_id = ids.self.value_or(0)};
+                      .member_id = ids.self.value_or(0),
+                      .forms_empty = config_.form_empty};
   StartFlags& flags = situation->flags;
   for (std::string* const token : {&flags.recover, &flags.accept_data_loss}) {
     if (const uint64_t index = TakePromisedIndex(token); *token == situation->own.loss_token())

@@ -92,6 +92,7 @@ class Lobby {
     if (is_unreadable) situation.own.set_state(joining::Standing::UNREADABLE);
     archived_run_.Compare(data_.join_file().record(), &situation);
     inquiry_.Complete(data_.join_file().record(), began_, &situation);
+    situation.own.set_archive_objects(situation.is_archived);
     return situation;
   }
 
@@ -410,7 +411,7 @@ class Lobby {
 
   absl::StatusOr<joining::Standing> Answer(const joining::Request& request) {
     absl::MutexLock lock(&mu_);
-    if (own_.cluster_id() != 0) return own_;
+    if (own_.cluster_id() != 0 || own_.archive_objects()) return own_;
     if (applicant_ == nullptr) return absl::UnavailableError("the member has no data at hand");
     joining::Standing standing = applicant_->Answer(request);
     inquiry_.DescribeArchive(&standing);
@@ -471,6 +472,7 @@ class Lobby {
 absl::StatusOr<Bootstrapped> Bootstrap(const Config& config, storage::RaftLogObserver* observer,
                                        const LobbyOptions& options) {
   KEEL_ASSIGN_OR_RETURN(storage::Keyring keys, LoadKeys(config.encryption));
+  WarnOfSpentConsent(config);
   return Lobby(config, std::move(keys), observer, &options).Run();
 }
 

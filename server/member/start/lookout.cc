@@ -137,11 +137,15 @@ absl::Duration Lookout::Step() {
     return Job::kUntilWoken;
   }
   const absl::Time now = Clock::Real().Now();
-  const std::pair milestone(parts_.member->HasCaughtUp(), LayoutOf(*data_.store).rollback().index());
-  if (milestone.first && serves_after_ != milestone.second) {
+  const bool has_caught_up = parts_.member->HasCaughtUp();
+  const uint64_t rollback_index = LayoutOf(*data_.store).rollback().index();
+  if (has_caught_up && serves_after_ != rollback_index) {
     serves_since_ = looked_at_.load();
-    serves_after_ = milestone.second;
+    serves_after_ = rollback_index;
   }
+  const size_t started =
+      std::ranges::count_if(data_.store->members(), [](const auto& each) { return !each.name.empty(); });
+  const std::tuple milestone(has_caught_up, rollback_index, started);
   looked_at_ = absl::ToUnixMicros(absl::Now());
   RefusedId();  // The record ends even if nobody reads the metric while the member is back.
   if (std::exchange(noted_milestone_, milestone) != milestone || now - noted_at_ >= kVolumeNoteInterval) {

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <functional>
 #include <string>
+#include <tuple>
 #include "base/job.h"
 #include "server/cluster/healing/entry_loan.h"
 #include "server/cluster/healing/state_copy.h"
@@ -39,6 +40,8 @@ class Lookout {
   // Restarts the member, which joins anew once it finds a leader.
   void Rejoin(const std::string& reason) const;
 
+  Metrics::Labels advice() const { return inquiry_.advice(); }
+
  private:
   void Serve(const joining::Request& request, absl::Time deadline, const PeerAnswer<joining::Standing>& answer) const;
   joining::Standing DescribeData() const;
@@ -71,8 +74,8 @@ class Lookout {
   mutable RefusedMember refused_;
 
   // Only the job uses these.
-  absl::Time led_at_;                          // When the member last had a leader, or started.
-  std::pair<bool, uint64_t> noted_milestone_;  // Catching up and a rollback are noted at once.
+  absl::Time led_at_;                                   // When the member last had a leader, or started.
+  std::tuple<bool, uint64_t, size_t> noted_milestone_;  // Catching up, a rollback and a new member are noted at once.
   absl::Time noted_at_;
   bool is_in_outage_ = true;  // The current recovery token may have been advised.
   absl::Time surveyed_at_ = absl::InfinitePast();

@@ -13,6 +13,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/crc32c.h"
 #include "base/log.h"
 #include "base/sha256.h"
 #include "base/small_file.h"
@@ -73,8 +74,8 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
-       << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " "
-       << std::quoted(AbsoluteDir(config.data_dir)) << "\n";
+       << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " " << note.flags_id << " "
+       << note.consent << " " << std::quoted(AbsoluteDir(config.data_dir)) << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -116,7 +117,7 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
       note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied >>
-      note.replaced_id >> std::quoted(note.data_dir);
+      note.replaced_id >> note.flags_id >> note.consent >> std::quoted(note.data_dir);
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;
@@ -146,6 +147,10 @@ bool IsWipedHere(uint64_t directory_id, const std::vector<VolumeNote>& notes) {
   return is_wiped;
 }
 
+uint32_t ConsentOf(const Config& config) {
+  return config.form_empty || !config.restore_from.empty() ? Crc32c(config.restore_from) | 1 : 0;
+}
+
 std::set<std::string> MembersThatMayHaveData(const VolumeNote& note) {
   if (note.members.empty()) return {};
   const std::vector<VolumeNote> notes = ReadAllVolumeNotes();
@@ -165,19 +170,21 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
 
 std::set<std::string> FormerPeers(const Config& config) {
   std::optional<VolumeNote> note = ReadVolumeNote(config);
-  if (!note.has_value() || config.form_empty || !config.restore_from.empty()) return {};
-  if (config.join.empty() && note->cluster_id != ComputeIds(config).cluster_id) return {};
+  if (!note.has_value() || (ConsentOf(config) != 0 && ConsentOf(config) != note->consent)) return {};
+  const uint64_t flags_id = ComputeIds(config).cluster_id;
+  if (config.join.empty() && flags_id != note->cluster_id && flags_id != note->flags_id) return {};
   for (const InitialMember& initial : config.initial_cluster) note->members.erase(initial.name);
   return MembersThatMayHaveData(*note);
 }
 
-std::optional<VolumeNote> FindNoteOfDirectory(const std::string& data_dir, uint64_t directory_id) {
-  for (VolumeNote& note : ReadAllVolumeNotes()) {
-    std::error_code ignored;
-    if (note.directory_id == directory_id && std::filesystem::equivalent(note.data_dir, data_dir, ignored))
-      return std::move(note);
-  }
-  return std::nullopt;
+void WarnOfSpentConsent(const Config& config) {
+  if (ConsentOf(config) == 0 || storage::DataDir::HasIdentity(config.data_dir).value_or(true) ||
+      FormerPeers(config).empty())
+    return;
+  KEEL_LOG_WARN(
+      "--restore-from or --form-empty overrules no absent member, because the last run had it too; remove the note if "
+      "one is gone for good",
+      {{"note", ReadVolumeNote(config).value_or(VolumeNote()).path}});
 }
 
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
@@ -185,13 +192,16 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts};
   note.was_forced = config.force_new_cluster;
   note.started_at = started_at;
+  note.flags_id = ComputeIds(config).cluster_id;
+  note.consent = ConsentOf(config);
   const std::optional<VolumeNote> former = ReadVolumeNote(config);
   note.has_served = former.has_value() && former->directory_id == note.directory_id && former->has_served;
-  note.was_emptied = former.has_value() && former->cluster_id == note.cluster_id && !note.has_served &&
-                     (former->has_served || former->was_emptied) && store.applied().index <= 1 &&
-                     store.current_revision().value() <= 1;
+  note.was_emptied = former.has_value() && !note.has_served && (former->has_served || former->was_emptied) &&
+                     store.applied().index <= 1 && store.current_revision().value() <= 1;
   // A note from the first seconds of a cluster may not name all members yet.
-  if (note.was_emptied && former.has_value() && former->members.size() + 1 >= store.members().size())
+  if (note.was_emptied && former.has_value() &&
+      (former->members.size() + 1 >= store.members().size() ||
+       (former->has_served && former->cluster_id != note.cluster_id)))
     note.was_emptied = !MembersThatMayHaveData(*former).empty();
   if (former.has_value())
     note.replaced_id = former->directory_id == note.directory_id ? former->replaced_id : former->directory_id;

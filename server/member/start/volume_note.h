@@ -32,6 +32,8 @@ struct VolumeNote {
   bool has_served = false;            // The directory has applied an entry here, in any of its runs.
   bool was_emptied = false;           // The directory is still blank, and a former peer may have its cluster's data.
   uint64_t replaced_id = 0;           // The directory that has run here before this one, or zero.
+  uint64_t flags_id = 0;              // The cluster id that follows from --initial-cluster.
+  uint32_t consent = 0;               // A hash of --restore-from and --form-empty, or zero without them.
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
   std::string data_dir = {};          // It is absolute.
   std::map<std::string, uint64_t> members = {};  // The directory ids of the other members, by name.
@@ -47,8 +49,8 @@ void NoteProgress(const Config& config, const storage::MemberIdentity& identity,
 // Returns the members that have served with this emptied one, may still have the data, and are not in
 // --initial-cluster. Returns none if the flags ask for a new cluster.
 std::set<std::string> FormerPeers(const Config& config);
-// Returns the note of a member that has run on this very directory, under any name.
-std::optional<VolumeNote> FindNoteOfDirectory(const std::string& data_dir, uint64_t directory_id);
+// A flag that the last run had too asks for nothing. This logs how to go on if FormerPeers() ignores one.
+void WarnOfSpentConsent(const Config& config);
 
 struct FoundOnVolumes {
   const joining::Standing& own;  // Its directory id is zero if the directory is empty.

@@ -1,6 +1,7 @@
 """What any member knows of an earlier cluster keeps empty members from passing over its writes (docs/joining.md)."""
 
 import os
+import re
 import shutil
 
 from harness import KEELCTL, b64, run
@@ -39,7 +40,7 @@ class ArchivesTest(OutageCase):
         lose(a)
         del a.settings["archive-dir"], a.settings["archive-interval"]
         a.launch()
-        self.says(a, "but n11 has --restore-from, or an --archive-dir")
+        self.says(a, "but n11 has an --archive-dir")
         restart(a, "--archive-dir=short", "--restore-from=short")
         self.says(a, "copy its files into short")
         shutil.copytree("long", "short", dirs_exist_ok=True)
@@ -54,26 +55,50 @@ class ArchivesTest(OutageCase):
         self.wait(lambda: "n9 is forming the cluster" in c.log())
         self.assertIn("so it needs --restore-from", a.ctl("--command-timeout=1s", "doctor").text)
         restart(a, "--form-empty")
+        self.wait(lambda: "but n11 has --restore-from" in a.log()[a.log_start:])
+        restart(c, "--restore-from=")
         self.ready(*members)
+
+    def test_static_members_on_new_hosts_heed_the_archive_of_a_waiting_one(self):
+        a, _, c = members = self.static(3)
+        c.set("--archive-dir=archive", "--archive-interval=100ms")
+        self.launch(*members)
+        self.archive(c)
+        lose(*members)
+        for member in c, a:
+            restart(member, f"--data-dir={member.name}.new")
+            self.says(member, "the archive holds writes of this cluster")
+
+    def test_flags_that_give_another_cluster_id_found_nothing_either(self):
+        a, b, _ = members = self.static(3)
+        a.set("--archive-dir=archive", "--archive-interval=100ms")
+        self.launch(*members)
+        self.archive(a)
+        for member in members:
+            member.stop()
+        lose(a, b)
+        for member, text in (b, "a founding needs 3"), (a, "the archive holds writes of this cluster"):
+            restart(member, "--initial-cluster-token=other")
+            self.says(member, text)
 
 
 class FirstMemberTest(OutageCase):
     """The cluster has grown from one member, whose flags still name no other."""
 
     def test_it_waits_for_those_that_have_joined_it(self):
-        a, b, c = self.members(3, *QUICK, size=1)
+        a, b, c = self.members(3, *QUICK, "--form-empty", size=1)
         self.launch(a)
         a.do("cluster", "resize", "3")
         self.launch(b, c)
         self.advice("has 3 of 3 wanted voters", a)
         self.put(a)
-        kill(b, c)
-        a.stop()
+        kill(a, b, c)
         lose(a)
         a.launch()
         self.says(a, "n10, n11; start them, or restart this member with --form-empty")
 
-        restart(a, "--form-empty")
+        os.remove(re.search(r"the last run had it too.*?(/\S+\.volume)", a.log())[1])
+        restart(a)
         self.assertFalse(self.has(a))
         self.launch(b, c)
         self.advice("--join leads only to cluster", a)
@@ -94,3 +119,12 @@ class FirstMemberTest(OutageCase):
         self.says(a, f"has served with {b.name}")
         lose(b)
         self.assertFalse(self.has(a))
+
+    def test_doctor_hears_a_new_member_whose_cluster_has_not_opened(self):
+        a, b, c = members = self.members(3, *QUICK)
+        c.set(f"--initial-advertise-peer-urls=https://127.0.0.1:{self.port()}")  # It agrees, but is never admitted.
+        for member in members:
+            member.launch()
+        self.says(b, "the cluster is forming")
+        lose(a)
+        self.advice("recovery +the quorum is lost", b)

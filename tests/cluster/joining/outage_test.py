@@ -173,6 +173,23 @@ class PassingFaultTest(OutageCase):
         revision = archive("late")
         self.wait(lambda: a.ctl("restore", "--from=archive", f"--to-revision={revision}", "--data-dir=restored").returncode == 0)
 
+    def test_a_small_file_that_is_put_back_makes_no_older_copy(self):
+        (a,) = self.launch(*self.static(1))
+        self.put(a)
+        for name in "MEMBER", "JOIN":
+            a.stop()
+            os.rename(f"{a.name}/{name}", name)
+            self.launch(a)
+            a.stop()
+            os.rename(name, f"{a.name}/{name}")
+            self.launch(a)
+            self.assertEqual(a.call("kv/range", key=b64("kept"))["header"]["revision"], "2")
+        a.stop()
+        write(f"{a.name}/state/CURRENT", "")
+        self.refuses(a, "write that name into the file")
+        write(f"{a.name}/state/CURRENT", *glob.glob("gen-*", root_dir=f"{a.name}/state"))
+        self.assertTrue(self.has(*self.launch(a)))
+
     def test_every_low_limit_on_descriptors_is_named(self):
         (a,) = self.static(1)
         limit = 8
@@ -420,8 +437,13 @@ class IdentityTest(OutageCase):
         self.put(a)
         a.stop()
         drill = Server(self, "--drill", f"--data-dir={a.name}")
-        self.refuses(drill, "the member itself has run on")
+        self.assertFalse(drill.start(env={"CACHE_DIRECTORY": os.path.abspath("other notes")}))
+        self.assertIn("the member itself has run on", drill.log())
         drill.set(f"--data-dir={drill.name}")
+        for link in os.link, os.symlink:
+            shutil.copytree(os.path.abspath(a.name), drill.name, copy_function=link)
+            self.refuses(drill, "is a link")
+            lose(drill)
         for _ in range(2):
             shutil.copytree(a.name, drill.name)
             lose(*self.launch(drill))

@@ -117,10 +117,10 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
   for (const MemberFacts& member : facts.members) {
     const std::string reason = InfoOf(member, "keel_gone_back_info")["reason"];
     if (reason.empty()) continue;
-    findings.push_back(
-        {Severity::kWarning, "gone back", reason,
-         "if you did not mean that, stop the clients, and restore the later writes from the archive or the "
-         "latest directories (docs/outage.md); otherwise this finding ends an hour after the start"});
+    findings.push_back({Severity::kWarning, "gone back", reason,
+                        "if you did not mean that, stop the clients, and restore the later writes from the archive "
+                        "(`keelctl restore --history`) or the "
+                        "latest directories (docs/outage.md); otherwise this finding ends an hour after the start"});
     break;
   }
   if (const std::string id = RefusedMemberOf(facts); !id.empty()) {
