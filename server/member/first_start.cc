@@ -140,13 +140,11 @@ FoundingService::Options FoundingOptionsOf(const Config& config, const Bootstrap
                                                .waits_for_all = config.initial_cluster_wait_for_all,
                                                .backoff = absl::Milliseconds(config.election_ms),
                                                .seed = Random::EntropySeed()});
-  if (options.founder.listed.size() > 1 && !config.form_empty &&
-      ReadVolumeNote(config).value_or(VolumeNote()).was_emptied) {
+  if (options.founder.listed.size() > 1 && ReadVolumeNote(config).value_or(VolumeNote()).was_emptied) {
     options.founder.waits_for_all = true;
     KEEL_LOG_WARN(
         "this member has served the cluster before, and is empty now; it founds a new one only with all initial "
-        "members, "
-        "or with --form-empty, because an absent one may have the data");
+        "members, or with --form-empty, because an absent one may have the data");
   }
   options.peer_urls = UrlTexts(config.initial_advertise_peer_urls);
   options.version = OwnVersion();

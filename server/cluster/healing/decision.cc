@@ -148,9 +148,9 @@ class StartRules {
                                   "; start them, or restart this member with --form-empty if they are gone for good")};
     }
     if (now_.reads_archive && !HasWaited()) return {kWait, "looking for an earlier cluster in the archive"};
-    const bool peer_objects =
-        !flags_.forms_empty && absl::c_any_of(survey_.answers, std::mem_fn(&Standing::archive_objects));
-    if (!now_.is_archived && !peer_objects) return {kFound};
+    const bool peer_has_archive =
+        !flags_.forms_empty && absl::c_any_of(survey_.answers, std::mem_fn(&Standing::archive_is_in_use));
+    if (!now_.is_archived && !peer_has_archive) return {kFound};
     return {kWait,
             "the data directory is empty, but the archive holds writes of this cluster; bring back the members' data, "
             "or restore them with `keelctl restore` (docs/outage.md), or restart them with --form-empty to begin "

@@ -36,7 +36,7 @@ struct Situation {
   std::string damage;             // Says what is wrong with which file, or why the directory is outdated.
   bool is_removed = false;        // The member's own state says so.
   bool has_lost_vote = false;     // The log is in doubt, and there is no second copy of the term and the vote.
-  bool was_forced_since = false;  // The directory is an older copy, and the last start here had --force-new-cluster.
+  bool was_forced_since = false;  // The note shows that the last start had --force-new-cluster, whatever `record` says.
   bool reads_archive = false;     // The starting member is still looking whether its archive shows a later run.
   bool is_archived = false;       // The directory is empty, and the archive has files of the cluster of the flags.
   std::set<std::string> former_peers = {};  // The directory is empty. These may have its data, and the flags omit them.

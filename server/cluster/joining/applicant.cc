@@ -85,7 +85,8 @@ void Applicant::End(const Survey& survey, absl::Time now) {
   TakeNote(survey);
   if (current_.request.kind() == joining::Request::PROMISE) {
     const auto promises = std::ranges::count(survey.answers, attempt_, &joining::Standing::promised_attempt);
-    founds_ = std::cmp_equal(promises, current_.to.size());
+    founds_ = std::cmp_equal(promises, current_.to.size()) &&
+              std::ranges::none_of(survey.answers, &joining::Standing::awaits_archive);
     waits_for_ = "not all members have agreed to form the cluster; their logs say why";
     return;
   }
@@ -165,9 +166,10 @@ std::string Applicant::WhyNotForm(const Survey& survey) const {
            "members' volumes, or remove the flag to begin anew";
   }
   if (!members_seen_.empty()) {
+    const char* const how = options_.restores ? " without the note that its log names" : " with --form-empty";
     return absl::StrCat("members with data have stopped answering: ", absl::StrJoin(members_seen_, ", "),
-                        "; start them, or restart this member",
-                        options_.former_peers.empty() ? "" : " with --form-empty", " if they are gone for good");
+                        "; start them, or restart this member", options_.former_peers.empty() ? "" : how,
+                        " if they are gone for good");
   }
   if (!survey.silent.empty()) {
     return absl::StrCat("a cluster forms only when every address of --join answers that it is empty: ",

@@ -7,6 +7,7 @@
 #include "base/status_macros.h"
 #include "server/member/restore/archive_restore.h"
 #include "server/member/start/archive_reach.h"
+#include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/catalog.h"
 #include "storage/data_dir.h"
 
@@ -18,7 +19,7 @@ absl::StatusOr<archive::Catalog> ListArchive(const std::string& place, archive::
 }
 
 absl::Status CheckMayBeginEmpty(const Config& config) {
-  if (config.archive_dir.empty() || config.form_empty) return absl::OkStatus();
+  if (config.archive_dir.empty() || MayFormEmpty(config)) return absl::OkStatus();
   const absl::StatusOr<archive::Catalog> catalog = ListArchive(config.archive_dir, archive::Checked::kName);
   if (absl::IsNotFound(catalog.status()) || (catalog.ok() && catalog->histories.empty())) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
@@ -30,7 +31,7 @@ absl::Status CheckMayBeginEmpty(const Config& config) {
 
 absl::Status CheckOthersMayBeginEmpty(const Config& config, const Survey& others) {
   for (const joining::Standing& other : others.answers) {
-    if (!other.restores() && (!other.archive_objects() || config.form_empty)) continue;
+    if (!other.restores() && (!other.archive_is_in_use() || MayFormEmpty(config))) continue;
     return absl::FailedPreconditionError(
         absl::StrCat("all members are empty, but ", other.name(),
                      other.restores() ? " has --restore-from"

@@ -67,7 +67,7 @@ void ArchivedRun::Compare(const joining::Record& record, Situation* situation) {
   joining::Standing& own = situation->own;
   const std::string& place = config_.archive_dir;
   if (place.empty() || !CanVote(own) || !situation->damage.empty()) return;
-  if (own.cluster_id() == 0 && config_.join.empty() && !config_.form_empty) {
+  if (own.cluster_id() == 0 && config_.join.empty() && !MayFormEmpty(config_)) {
     // The flags give another id than the cluster has once it has grown, or was restored with another token.
     const auto find = [place, id = ComputeIds(config_).cluster_id,
                        noted = ReadVolumeNote(config_).value_or(VolumeNote()).cluster_id] {

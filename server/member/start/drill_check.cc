@@ -3,7 +3,9 @@
 #include <sys/stat.h>
 #include <sys/utsname.h>
 #include <filesystem>
+#include <vector>
 #include "absl/strings/str_cat.h"
+#include "storage/data_files.h"
 
 namespace keel::server {
 namespace {
@@ -26,13 +28,18 @@ std::string PlaceOfDirectory(const std::string& data_dir) {
 
 absl::Status CheckIsSeparateCopy(const std::string& data_dir, const joining::Record& record) {
   std::error_code error;
+  std::vector<std::filesystem::path> paths;
+  paths.reserve(storage::kMemberFileNames.size());
+  for (const auto& name : storage::kMemberFileNames) paths.push_back(std::filesystem::path(data_dir) / name);
   for (const char* const part : {"/log", "/state"}) {
-    if (std::filesystem::is_symlink(data_dir + part, error)) return RefuseLink(data_dir + part);
+    paths.emplace_back(data_dir + part);
+    for (std::filesystem::directory_iterator file(data_dir + part, error); file != end(file); file.increment(error))
+      paths.push_back(*file);
   }
-  // A member overwrites its segments in place.
-  for (std::filesystem::directory_iterator file(data_dir + "/log", error); file != end(file); file.increment(error)) {
-    if (file->is_symlink(error) || (file->is_regular_file(error) && file->hard_link_count(error) > 1))
-      return RefuseLink(*file);
+  // A member overwrites some files in place, so a hard link counts too.
+  for (const std::filesystem::path& path : paths) {
+    if (is_symlink(path, error) || (is_regular_file(path, error) && hard_link_count(path, error) > 1))
+      return RefuseLink(path);
   }
   if (record.place().empty() || record.place() != PlaceOfDirectory(data_dir)) return absl::OkStatus();
   return absl::FailedPreconditionError(

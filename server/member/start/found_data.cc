@@ -175,8 +175,9 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
   if (note.has_value() && !advice.has_value() && is_empty && (note->has_served || !config_.join.empty()) &&
       storage::LogClaim::IsMarked(config_.wal_dir, note->directory_id) && !join_file_->record().has_left() &&
       !join_file_->record().leaves())
-    advice = absl::StrCat("--wal-dir has this member's log, but ", dir,
-                          " is empty; mount it, or empty --wal-dir too, which gives its entries up");
+    advice = absl::StrCat(
+        "--wal-dir has this member's log, but ", dir,
+        " has no file MEMBER; mount it or put that file back, or empty --wal-dir too, which gives its entries up");
   if (!advice.has_value()) return false;
   Close();
   TakeIdsOf(note, &own);
@@ -332,10 +333,10 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
 
 void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   Standing& own = found_.own;
+  found_.was_forced_since = note.has_value() && note->directory_id == own.directory_id() && note->was_forced;
   if (!note.has_value() || !CanVote(own) || !HasState(own) || !found_.damage.empty()) return;
   const uint64_t starts = member_->identity.starts;
-  // Two copies may have had the same number of starts. The time of an earlier start shows only that JOIN is out of
-  // date.
+  // Two copies may have had the same number of starts. The time of an earlier start shows only that JOIN is old.
   const int64_t started_at = join_file_->record().start() == starts ? join_file_->record().started_at() : 0;
   const bool has_missed_start = starts < note->starts || (started_at != 0 && started_at < note->started_at);
   if (note->directory_id != own.directory_id()) {
@@ -351,7 +352,6 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   own.set_is_set_back(!found_.damage.empty());
   if (!own.is_set_back() || note->cluster_id != own.cluster_id()) return;
   if (note->directory_id == own.directory_id()) {
-    found_.was_forced_since = note->was_forced;
     // A log that is ahead of the vote file is on a volume that has not been set back.
     const bool has_current_log = own.last_index() > own.synced_index() && own.last_index() >= note->applied_index;
     if (!has_current_log) own.set_forgotten_index(note->applied_index);

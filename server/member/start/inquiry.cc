@@ -11,6 +11,7 @@
 #include "server/cluster/healing/way_out.h"
 #include "server/member/joining/join_flags.h"
 #include "server/member/returning_member.h"
+#include "server/member/start/volume_note.h"
 
 namespace keel::server {
 namespace {
@@ -51,6 +52,7 @@ bool Inquiry::AnnouncesRollback(const Situation& situation) const {
 
 Inquiry::Inquiry(const Config* config, const PeerTls& tls)
     : config_(*config),
+      forms_empty_(MayFormEmpty(*config)),
       peer_options_{.addresses = JoinAddresses(*config).value_or(std::vector<Url>()),
                     .tls = tls.client,
                     .timeout = config->AskTimeout(),
@@ -77,7 +79,7 @@ void Inquiry::DescribeArchive(joining::Standing* own) const {
   if (own->cluster_id() != 0) return;
   own->set_archived_revision(reach.revision);
   own->set_restores(!config_.restore_from.empty());
-  own->set_archive_objects(!config_.archive_dir.empty() && reach.has_files && !config_.form_empty);
+  own->set_archive_is_in_use(!config_.archive_dir.empty() && reach.has_files && !forms_empty_);
 }
 
 void Inquiry::Complete(const joining::Record& record, absl::Time since, Situation* situation) const {
@@ -93,7 +95,7 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
                       .accept_data_loss = UnlessExpired(config_.accept_data_loss, absl::Now()),
                       .cluster_id = ids.cluster_id,
                       .member_id = ids.self.value_or(0),
-                      .forms_empty = config_.form_empty};
+                      .forms_empty = forms_empty_};
   StartFlags& flags = situation->flags;
   for (std::string* const token : {&flags.recover, &flags.accept_data_loss}) {
     if (const uint64_t index = TakePromisedIndex(token); *token == situation->own.loss_token())
@@ -163,19 +165,20 @@ void Inquiry::WeighArchiveFor(const Survey& survey) {
 void Inquiry::LookAtArchive(ArchiveQuestion question) {
   const absl::Time began = Clock::Real().Now();
   absl::MutexLock lock(&mu_);
-  if (config_.archive_dir.empty() || next_archive_look_ == absl::InfiniteFuture()) return;
-  if (std::exchange(archive_asked_for_, question.directories) == question.directories && began < next_archive_look_)
-    return;
+  // The answer to an earlier question does not count.
+  if (std::exchange(archive_asked_for_, question.directories) != question.directories) has_tried_archive_ = false;
+  const bool is_looking = next_archive_look_ == absl::InfiniteFuture();
+  if (config_.archive_dir.empty() || is_looking || (has_tried_archive_ && began < next_archive_look_)) return;
   question.place = config_.archive_dir;
   std::tie(question.wanted_after, question.wanted_through) = wanted_entries_;
   next_archive_look_ = absl::InfiniteFuture();
   const auto reach = std::make_shared<absl::StatusOr<ArchiveReach>>();
   archive_looks_.Run([reach, question] { *reach = FindArchiveReach(question); },
-                     [this, reach, began] {
+                     [this, reach, began, asked_for = question.directories] {
                        const absl::Time now = Clock::Real().Now();
                        absl::MutexLock report_lock(&mu_);
                        archive_reach_ = reach->ok() ? std::optional(**reach) : std::nullopt;
-                       has_tried_archive_ = true;
+                       has_tried_archive_ = asked_for == archive_asked_for_;
                        next_archive_look_ =
                            now + std::clamp(kRestPerArchiveLook * (now - began), kArchiveRestMin, kArchiveRestMax);
                      });

@@ -54,16 +54,17 @@ class Inquiry {
   void LookAtArchive(ArchiveQuestion question);
 
   const Config& config_;
+  const bool forms_empty_;
   const JoinPeers::Options peer_options_;
   JoinPeers peers_;
   std::pair<raft::Index, raft::Index> wanted_entries_;
-  std::set<uint64_t> archive_asked_for_;  // The directories of the last question.
   bool goes_back_ = false;
   WaitingLog outage_log_{"the member has no leader"};
 
   mutable absl::Mutex mu_;
   Metrics::Labels advice_ ABSL_GUARDED_BY(mu_);
   std::optional<ArchiveReach> archive_reach_ ABSL_GUARDED_BY(mu_);
+  std::set<uint64_t> archive_asked_for_ ABSL_GUARDED_BY(mu_);  // The directories of the latest question.
   bool has_tried_archive_ ABSL_GUARDED_BY(mu_) = false;
   absl::Time next_archive_look_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
   DetachedTasks archive_looks_;

@@ -92,7 +92,7 @@ class Lobby {
     if (is_unreadable) situation.own.set_state(joining::Standing::UNREADABLE);
     archived_run_.Compare(data_.join_file().record(), &situation);
     inquiry_.Complete(data_.join_file().record(), began_, &situation);
-    situation.own.set_archive_objects(situation.is_archived);
+    situation.own.set_archive_is_in_use(situation.is_archived);
     return situation;
   }
 
@@ -353,6 +353,10 @@ class Lobby {
     std::string detail(cause.empty() ? reason : cause);
     if (!situation.damage.empty()) absl::StrAppend(&detail, " (", situation.damage, ")");
     if (!cause.empty()) reason += "; its log says more";
+    if (situation.own.cluster_id() == 0 && config_.form_empty && !situation.flags.forms_empty) {
+      for (std::string* const text : {&reason, &detail})
+        *text += "; its --form-empty is left over, and counts after a restart without the note that its log names";
+    }
     if (!options_.on_wait) return absl::FailedPreconditionError(detail);
     // The certificates of --auto-tls are in the data directory. Without them the member waits with closed ports.
     if (situation.own.cluster_id() != 0 && options_.tls != nullptr) options_.tls->MakeCertificates().IgnoreError();
@@ -411,7 +415,7 @@ class Lobby {
 
   absl::StatusOr<joining::Standing> Answer(const joining::Request& request) {
     absl::MutexLock lock(&mu_);
-    if (own_.cluster_id() != 0 || own_.archive_objects()) return own_;
+    if (own_.cluster_id() != 0 || own_.archive_is_in_use()) return own_;
     if (applicant_ == nullptr) return absl::UnavailableError("the member has no data at hand");
     joining::Standing standing = applicant_->Answer(request);
     inquiry_.DescribeArchive(&standing);

@@ -151,6 +151,10 @@ uint32_t ConsentOf(const Config& config) {
   return config.form_empty || !config.restore_from.empty() ? Crc32c(config.restore_from) | 1 : 0;
 }
 
+bool HasFreshConsent(const Config& config, const VolumeNote& note) {
+  return ConsentOf(config) != 0 && (ConsentOf(config) != note.consent || !(note.has_served || note.was_emptied));
+}
+
 std::set<std::string> MembersThatMayHaveData(const VolumeNote& note) {
   if (note.members.empty()) return {};
   const std::vector<VolumeNote> notes = ReadAllVolumeNotes();
@@ -170,20 +174,23 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
 
 std::set<std::string> FormerPeers(const Config& config) {
   std::optional<VolumeNote> note = ReadVolumeNote(config);
-  if (!note.has_value() || (ConsentOf(config) != 0 && ConsentOf(config) != note->consent)) return {};
+  if (!note.has_value() || HasFreshConsent(config, *note)) return {};
   const uint64_t flags_id = ComputeIds(config).cluster_id;
   if (config.join.empty() && flags_id != note->cluster_id && flags_id != note->flags_id) return {};
   for (const InitialMember& initial : config.initial_cluster) note->members.erase(initial.name);
   return MembersThatMayHaveData(*note);
 }
 
+bool MayFormEmpty(const Config& config) {
+  return config.form_empty && HasFreshConsent(config, ReadVolumeNote(config).value_or(VolumeNote()));
+}
+
 void WarnOfSpentConsent(const Config& config) {
-  if (ConsentOf(config) == 0 || storage::DataDir::HasIdentity(config.data_dir).value_or(true) ||
-      FormerPeers(config).empty())
-    return;
+  if (ConsentOf(config) == 0 || storage::DataDir::HasIdentity(config.data_dir).value_or(true)) return;
+  if (config.form_empty ? MayFormEmpty(config) : FormerPeers(config).empty()) return;
   KEEL_LOG_WARN(
-      "--restore-from or --form-empty overrules no absent member, because the last run had it too; remove the note if "
-      "one is gone for good",
+      absl::StrCat(config.form_empty ? "--form-empty" : "--restore-from",
+                   " overrules nothing, because the last run had it too; to renew it, remove the note and restart"),
       {{"note", ReadVolumeNote(config).value_or(VolumeNote()).path}});
 }
 
@@ -197,7 +204,7 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   const std::optional<VolumeNote> former = ReadVolumeNote(config);
   note.has_served = former.has_value() && former->directory_id == note.directory_id && former->has_served;
   note.was_emptied = former.has_value() && !note.has_served && (former->has_served || former->was_emptied) &&
-                     store.applied().index <= 1 && store.current_revision().value() <= 1;
+                     store.applied().index <= 1 && store.current_revision().value() <= 1 && !MayFormEmpty(config);
   // A note from the first seconds of a cluster may not name all members yet.
   if (note.was_emptied && former.has_value() &&
       (former->members.size() + 1 >= store.members().size() ||

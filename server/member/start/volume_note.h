@@ -47,9 +47,11 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
 void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store);
 
 // Returns the members that have served with this emptied one, may still have the data, and are not in
-// --initial-cluster. Returns none if the flags ask for a new cluster.
+// --initial-cluster. Returns none if a flag asks for a new cluster, and is not left over from the last run.
 std::set<std::string> FormerPeers(const Config& config);
-// A flag that the last run had too asks for nothing. This logs how to go on if FormerPeers() ignores one.
+// Returns true if the member has --form-empty, and has not served with that flag in its last run.
+bool MayFormEmpty(const Config& config);
+// Logs how to go on if one of these two functions ignores a flag of an empty member.
 void WarnOfSpentConsent(const Config& config);
 
 struct FoundOnVolumes {

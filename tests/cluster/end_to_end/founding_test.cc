@@ -73,13 +73,14 @@ class FoundingTest : public MemberChangeTest {
 };
 
 TEST_F(FoundingTest, OneEmptyVolumeForksNoHistory) {
-  Prepare(3, {"--form-empty"});
+  Prepare(3);
   Serve({0, 1});
   EXPECT_THAT(LogOf(1), ::testing::ContainsRegex("founded the cluster without[^\n]*\"silent\":\"n3\""));
   Put(0, "first");
   const std::string first = FoundingOf(1);
   cluster_->Kill(1);
   Wipe(0);
+  cluster_->SetFlags(0, {"--form-empty"});
   Serve({0, 2});
   Put(2, "second");
   const std::string second = FoundingOf(2);

@@ -59,6 +59,14 @@ class ArchivesTest(OutageCase):
         restart(c, "--restore-from=")
         self.ready(*members)
 
+    def test_form_empty_passes_over_the_archive_only_once(self):
+        (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", "--form-empty", size=1))
+        self.archive(a)
+        a.stop()
+        lose(a)
+        a.launch()
+        self.advice("its --form-empty is left over", a)
+
     def test_static_members_on_new_hosts_heed_the_archive_of_a_waiting_one(self):
         a, _, c = members = self.static(3)
         c.set("--archive-dir=archive", "--archive-interval=100ms")
@@ -69,8 +77,8 @@ class ArchivesTest(OutageCase):
             restart(member, f"--data-dir={member.name}.new")
             self.says(member, "the archive holds writes of this cluster")
 
-    def test_flags_that_give_another_cluster_id_found_nothing_either(self):
-        a, b, _ = members = self.static(3)
+    def test_a_leftover_consent_and_another_cluster_id_found_nothing(self):
+        a, b, _ = members = self.static(3, "--form-empty")
         a.set("--archive-dir=archive", "--archive-interval=100ms")
         self.launch(*members)
         self.archive(a)

@@ -237,6 +237,7 @@ class ConsentTest(OutageCase):
         self.launch(c)
         self.assertEqual((self.has(c), len(listed(c))), (True, 3))
         kill(a, b, c)
+        os.remove(f"{c.name}/JOIN")  # The note of its volumes remembers the flag too.
         c.launch()
         self.says(c, "because the last start had it too")
 
@@ -444,6 +445,10 @@ class IdentityTest(OutageCase):
             shutil.copytree(os.path.abspath(a.name), drill.name, copy_function=link)
             self.refuses(drill, "is a link")
             lose(drill)
+        shutil.copytree(a.name, drill.name, ignore=shutil.ignore_patterns("gen-1"))
+        os.symlink(os.path.abspath(f"{a.name}/state/gen-1"), f"{drill.name}/state/gen-1")
+        self.refuses(drill, "gen-1 is a link")
+        lose(drill)
         for _ in range(2):
             shutil.copytree(a.name, drill.name)
             lose(*self.launch(drill))
