@@ -50,7 +50,7 @@ std::shared_ptr<const storage::LogRun> ReadWantedEntries(const archive::History&
 
 }  // namespace
 
-absl::StatusOr<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
+std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   const auto is_own = [&question](const archive::FileName& name) {
     return question.directories.contains(name.directory_id);
   };
@@ -61,7 +61,7 @@ absl::StatusOr<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
     if (is_own(name)) named_index = std::max(named_index, name.last_index);
     return archive::Checked::kName;
   });
-  if (!catalog.ok() && !absl::IsNotFound(catalog.status())) return catalog.status();
+  if (!catalog.ok() && !absl::IsNotFound(catalog.status())) return std::nullopt;
   if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{.has_files = false};
   // Each header costs a request to a bucket.
   const bool may_fill_gap = question.wanted_through > raft::Index() && named_index > question.wanted_after.value();

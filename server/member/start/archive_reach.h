@@ -4,9 +4,9 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
-#include "absl/status/statusor.h"
 #include "storage/log/log_runs.h"
 
 namespace keel::server {
@@ -28,7 +28,7 @@ struct ArchiveQuestion {
   raft::Index wanted_through = {};
 };
 
-// Fails if the archive cannot be listed. It may block for long.
-absl::StatusOr<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question);
+// Returns nullopt if the archive cannot be listed. It may block for long.
+std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question);
 
 }  // namespace keel::server

@@ -32,7 +32,6 @@ absl::Status CheckIsSeparateCopy(const std::string& data_dir, const joining::Rec
   paths.reserve(storage::kMemberFileNames.size());
   for (const auto& name : storage::kMemberFileNames) paths.push_back(std::filesystem::path(data_dir) / name);
   for (const char* const part : {"/log", "/state"}) {
-    paths.emplace_back(data_dir + part);
     for (std::filesystem::directory_iterator file(data_dir + part, error); file != end(file); file.increment(error))
       paths.push_back(*file);
   }

@@ -172,12 +172,12 @@ void Inquiry::LookAtArchive(ArchiveQuestion question) {
   question.place = config_.archive_dir;
   std::tie(question.wanted_after, question.wanted_through) = wanted_entries_;
   next_archive_look_ = absl::InfiniteFuture();
-  const auto reach = std::make_shared<absl::StatusOr<ArchiveReach>>();
+  const auto reach = std::make_shared<std::optional<ArchiveReach>>();
   archive_looks_.Run([reach, question] { *reach = FindArchiveReach(question); },
                      [this, reach, began, asked_for = question.directories] {
                        const absl::Time now = Clock::Real().Now();
                        absl::MutexLock report_lock(&mu_);
-                       archive_reach_ = reach->ok() ? std::optional(**reach) : std::nullopt;
+                       archive_reach_ = *reach;
                        has_tried_archive_ = asked_for == archive_asked_for_;
                        next_archive_look_ =
                            now + std::clamp(kRestPerArchiveLook * (now - began), kArchiveRestMin, kArchiveRestMax);
