@@ -84,6 +84,17 @@ absl::StatusOr<std::unique_ptr<DataFile>> DataFile::Open(Disk& disk, const std::
   return file;
 }
 
+absl::StatusOr<std::unique_ptr<DataFile>> DataFile::Salvage(Disk& disk, const std::string& path) {
+  const std::shared_ptr<const Keyring> keys = KeysFor(path);
+  if (keys == nullptr) return Open(disk, path);
+  KEEL_ASSIGN_OR_RETURN(std::unique_ptr<DiskFile> stored, disk.Open(path));
+  KEEL_ASSIGN_OR_RETURN(const std::string head, ReadHead(*stored));
+  std::unique_ptr<DataFile> file(new DataFile(std::move(stored)));
+  file->key_ = SalvageDataKey(head, *keys);
+  if (!file->is_encrypted()) return Open(disk, path);
+  return file;
+}
+
 std::unique_ptr<DataFile> DataFile::Reuse(std::unique_ptr<DiskFile> stored, const std::string& path,
                                           std::string* envelope) {
   std::unique_ptr<DataFile> file(new DataFile(std::move(stored)));

@@ -1,5 +1,7 @@
 #include "storage/encryption/envelope.h"
 
+#include <vector>
+
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "base/bytes.h"
@@ -14,6 +16,7 @@ constexpr uint32_t kEnvelopeFormat = 1;
 constexpr size_t kKeyIdAt = kEnvelopeMagic.size() + sizeof kEnvelopeFormat;
 constexpr size_t kWrappedKeyAt = kKeyIdAt + kKeyIdBytes;
 constexpr size_t kEnvelopeCrcAt = kWrappedKeyAt + kWrappedKeyBytes;
+constexpr size_t kSpareKeyAt = kEnvelopeBytes - kWrappedKeyBytes;
 
 absl::Status DamagedEnvelope(const std::string& path) {
   return absl::DataLossError(absl::StrCat(path, ": the block that holds its data key is damaged"));
@@ -27,8 +30,8 @@ std::string EncodeEnvelope(const MasterKey& master, const DataKey& key) {
   bytes += absl::HexStringToBytes(master.id());
   bytes += master.Wrap(key);
   AppendLittleEndian32(Crc32c(bytes), &bytes);
-  bytes.resize(kEnvelopeBytes);
-  return bytes;
+  bytes.resize(kSpareKeyAt);
+  return bytes + bytes.substr(kWrappedKeyAt, kWrappedKeyBytes);
 }
 
 absl::StatusOr<std::string> KeyIdOf(const std::string& path, std::string_view head) {
@@ -54,6 +57,18 @@ absl::StatusOr<std::optional<DataKey>> OpenEnvelope(const std::string& path, std
   std::optional<DataKey> key = master->Unwrap(head.substr(kWrappedKeyAt, kWrappedKeyBytes));
   if (!key.has_value()) return DamagedEnvelope(path);
   return key;
+}
+
+std::optional<DataKey> SalvageDataKey(std::string_view head, const Keyring& keys) {
+  if (head.size() < kEnvelopeBytes) return std::nullopt;
+  std::vector<MasterKey> masters = keys.old;
+  if (keys.current.has_value()) masters.push_back(*keys.current);
+  for (const MasterKey& master : masters) {
+    for (const size_t at : {kWrappedKeyAt, kSpareKeyAt}) {
+      if (std::optional<DataKey> key = master.Unwrap(head.substr(at, kWrappedKeyBytes)); key.has_value()) return key;
+    }
+  }
+  return std::nullopt;
 }
 
 absl::Status MissingKeyError(const std::string& path, const std::string& id, const Keyring& keys) {

@@ -13,9 +13,9 @@ namespace {
 constexpr size_t kSalvageBlockBytes = 4096;
 
 // Returns the first bytes of a segment, and leaves out the blocks that the device cannot read. A segment that has lost
-// its envelope, or has just been recycled, is empty.
+// its data key, or has just been recycled, is empty.
 absl::StatusOr<std::string> ReadAroundBadBlocks(Disk& disk, const std::string& path, uint64_t bytes_max) {
-  absl::StatusOr<std::unique_ptr<DataFile>> opened = DataFile::Open(disk, path);
+  absl::StatusOr<std::unique_ptr<DataFile>> opened = DataFile::Salvage(disk, path);
   if (absl::IsDataLoss(opened.status()) || absl::IsNotFound(opened.status()) || IsDeviceError(opened.status()))
     return "";
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<DataFile> file, std::move(opened));

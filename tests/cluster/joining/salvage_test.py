@@ -1,5 +1,6 @@
 """A token keeps the intact entries behind a damaged record that any member still holds (docs/outage.md)."""
 
+import glob
 import os
 import re
 
@@ -31,6 +32,20 @@ class SalvageTest(OutageCase):
         self.follow_advice(a, c)
         self.assertEqual((self.has(a, "EARLY"), self.has(c)), (True, True))
         self.assertNotIn("damaged-1", os.listdir(f"{a.name}/state"))
+
+    def test_a_damaged_envelope_costs_no_entry_of_an_encrypted_log(self):
+        write("key", b64(os.urandom(32)))
+        a, b, c = self.start(3, "--encryption-key-file=key")
+        c.stop()
+        self.put(a)
+        kill(a, b)
+        for segment in glob.glob(f"{a.name}/log/0*.log"):
+            with open(segment, "r+b") as file:
+                file.write(bytes(512))
+        a.launch()
+        c.launch()
+        self.follow_advice(a, c)
+        self.assertTrue(self.has(c))
 
     def test_a_token_that_is_overtaken_holds_no_client_back(self):
         a, b, c = self.start(3)

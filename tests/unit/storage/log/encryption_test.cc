@@ -46,6 +46,21 @@ TEST(EncryptionFormatTest, TellsAWrongKeyFromDamage) {
   }
 }
 
+TEST(EncryptionFormatTest, SalvagesTheDataKeyFromEitherCopy) {
+  const std::string sound =
+      EncodeEnvelope(RfcKey(), RfcKey().Unwrap(absl::HexStringToBytes(kRfcWrapped)).value_or(DataKey::Generate()));
+  EXPECT_EQ(absl::BytesToHexString(sound.substr(kEnvelopeBytes - kWrappedKeyBytes)), kRfcWrapped);
+  const auto salvaged = [&sound](size_t at, size_t bytes, const MasterKey& master) {
+    const std::string head = std::string(sound).replace(at, bytes, bytes, '\0');
+    const std::optional<DataKey> key = SalvageDataKey(head, {.current = OtherKey(), .old = {master}});
+    return key.has_value() ? absl::BytesToHexString(RfcKey().Wrap(*key)) : "";
+  };
+  EXPECT_EQ(salvaged(0, 512, RfcKey()), kRfcWrapped);
+  EXPECT_EQ(salvaged(60, kEnvelopeBytes - 60, RfcKey()), kRfcWrapped);  // Version 0.3 has written no second copy.
+  EXPECT_EQ(salvaged(0, kEnvelopeBytes - 1, RfcKey()), "");
+  EXPECT_EQ(salvaged(0, 1, OtherKey()), "");
+}
+
 TEST(KeyScopeTest, CoversItsTreeUnderEverySpellingAndNothingElse) {
   {
     const KeyScope scope("./data//", {.current = RfcKey()});
