@@ -180,7 +180,7 @@ std::string Applicant::WhyNotForm(const Survey& survey) const {
     if (!names.insert(other.name()).second)
       return absl::StrCat("two members have the name ", other.name(), "; give each its own --name");
     if (other.awaits_archive())
-      return DescribeProcess(other) + " is looking for an earlier cluster in its --archive-dir";
+      return DescribeProcess(other) + " is looking for an earlier cluster in its --archive-dir or --restore-from";
     if (other.declared_size() == size_) continue;
     return absl::StrCat(DescribeProcess(other), " has --cluster-size=", other.declared_size(), ", and this member ",
                         size_, "; give all the same");

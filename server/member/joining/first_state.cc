@@ -5,6 +5,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/member/joining/restore_source.h"
 #include "server/member/restore/archive_restore.h"
 #include "server/member/start/archive_reach.h"
 #include "server/member/start/volume_note.h"
@@ -96,6 +97,7 @@ absl::Status PrepareFirstState(const Config& config, const Survey& others, std::
     KEEL_RETURN_IF_ERROR(CheckMayBeginEmpty(config));
     return CheckOthersMayBeginEmpty(config, others);
   }
+  KEEL_RETURN_IF_ERROR(CheckIsBestSource(config.restore_from, others));
   std::error_code ignored;
   std::filesystem::remove_all(RestoreWorkDir(config.data_dir), ignored);  // A crash may have left a partial copy.
   KEEL_LOG_INFO("restoring the cluster", {{"restore-from", config.restore_from}});

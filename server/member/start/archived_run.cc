@@ -1,7 +1,9 @@
 #include "server/member/start/archived_run.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
+#include <set>
 #include "absl/strings/str_cat.h"
 #include "server/member/bootstrap.h"
 #include "server/member/start/volume_note.h"
@@ -50,7 +52,42 @@ uint64_t FindArchivedIndex(const archive::Location& place, uint64_t cluster_id) 
   return index;
 }
 
+// Returns the highest revision in the archive if none of its writers has known one of the `directories`, or else zero.
+int64_t FindStrangersRevision(const archive::Location& place, const std::set<uint64_t>& directories) {
+  std::map<uint64_t, archive::ArchiveFile> latest;  // By writer.
+  for (const std::string& text : place.List("").value_or(std::vector<std::string>())) {
+    const std::optional<archive::FileName> name = archive::FileName::Parse(text);
+    if (name.has_value() && name->sequence >= latest[name->directory_id].name.sequence)
+      latest[name->directory_id].name = *name;
+  }
+  const auto is_live = [&directories](uint64_t id) { return id != 0 && directories.contains(id); };
+  int64_t revision = 0;
+  for (auto& [writer, file] : latest) {
+    CheckFile(place, archive::Checked::kHeader, &file).IgnoreError();  // A file that is not read is no evidence.
+    if (is_live(writer) || std::ranges::any_of(file.header.origin.member_directories, is_live)) return 0;
+    if (file.is_usable()) revision = std::max(revision, file.header.last.position.revision);
+  }
+  return revision;
+}
+
 }  // namespace
+
+std::string ArchivedRun::FindPassedOver(const joining::Standing& member) {
+  if (config_.archive_dir.empty() || !config_.restore_from.empty() || MayFormEmpty(config_) ||
+      member.rollback_index() != 0)
+    return "";
+  std::set<uint64_t> directories = {member.directory_id()};
+  for (const joining::Standing::Member& listed : member.members()) directories.insert(listed.directory_id());
+  const auto find = [place = config_.archive_dir, directories] { return FindStrangersRevision(place, directories); };
+  Situation ignored;
+  const std::string question = absl::StrCat("joins/", member.founding_id());
+  Look(question, find, &ignored);
+  forgotten_index_.wait_for(std::chrono::milliseconds(static_cast<int64_t>(kPatienceTimeouts) * config_.election_ms));
+  const uint64_t revision = Look(question, find, &ignored);
+  if (revision <= 1) return "";
+  return absl::StrCat("the cluster was founded without the writes in the --archive-dir of ", config_.name,
+                      ", which has an earlier cluster up to revision ", revision);
+}
 
 uint64_t ArchivedRun::Look(const std::string& directory, const std::function<uint64_t()>& find, Situation* situation) {
   if (std::exchange(asked_for_, directory) != directory) {

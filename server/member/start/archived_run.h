@@ -23,6 +23,9 @@ class ArchivedRun {
   // Notes in `situation` what the archive shows, or that it is still being read. The first call for a directory may
   // block briefly.
   void Compare(const joining::Record& record, Situation* situation);
+  // An empty member calls this before it joins the cluster of `member`, which was founded in its absence. Returns a
+  // warning if the archive has only other clusters' writes, or else an empty string. It blocks at most for patience.
+  std::string FindPassedOver(const joining::Standing& member);
 
  private:
   // Runs `find` in the background, once for each directory. Returns its result, or zero until there is one.

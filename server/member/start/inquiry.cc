@@ -10,6 +10,7 @@
 #include "server/cluster/healing/token_expiry.h"
 #include "server/cluster/healing/way_out.h"
 #include "server/member/joining/join_flags.h"
+#include "server/member/joining/restore_source.h"
 #include "server/member/returning_member.h"
 #include "server/member/start/volume_note.h"
 
@@ -73,12 +74,14 @@ void Inquiry::DescribeArchive(joining::Standing* own) const {
   const ArchiveReach reach = archive_reach_.value_or(ArchiveReach());
   own->set_archived_index(reach.index);
   own->set_archive_has_later_history(reach.has_later_history);
-  own->set_awaits_archive(!config_.archive_dir.empty() && !has_tried_archive_);
+  const bool restores = own->cluster_id() == 0 && !config_.restore_from.empty();
+  own->set_awaits_archive((restores || !config_.archive_dir.empty()) && !has_tried_archive_);
   own->set_archive_is_unread((!archive_reach_.has_value() || !reach.has_files) &&
                              !(config_.archive_dir.empty() && config_.archive_command.empty()));
   if (own->cluster_id() != 0) return;
   own->set_archived_revision(reach.revision);
-  own->set_restores(!config_.restore_from.empty());
+  own->set_restores(restores);
+  *own->mutable_restore_source() = restore_source_;
   own->set_archive_is_in_use(!config_.archive_dir.empty() && reach.has_files && !forms_empty_);
 }
 
@@ -130,7 +133,7 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
 void Inquiry::Advise(const Situation& situation, const Survey& survey) {
   std::optional<WayOut> way = FindWayOut(situation.own, survey, config_.recover_file);
   if (way.has_value() && way->step != WayOut::Step::kMend && situation.waited >= 1)
-    LookAtArchive(QuestionFor(Fellows(situation.own, survey)));
+    LookAtArchive(QuestionFor(Fellows(situation.own, survey)), "");
   Metrics::Labels labels;
   if (way.has_value() && situation.waited >= kPatienceTimeouts) {
     const std::string set = config_.accept_data_loss.empty() ? ReadRecoveryToken(config_) : config_.accept_data_loss;
@@ -158,30 +161,35 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
 void Inquiry::WeighArchiveFor(const Survey& survey) {
   if (std::ranges::any_of(survey.answers, &joining::Standing::has_leader)) return;
   const joining::Standing* const member = NewestList(survey);
-  LookAtArchive(member != nullptr ? QuestionFor(Fellows(*member, survey)) : ArchiveQuestion());
+  LookAtArchive(member != nullptr ? QuestionFor(Fellows(*member, survey)) : ArchiveQuestion(), config_.restore_from);
 }
 
 // A bucket may take long to answer, so nothing waits for it.
-void Inquiry::LookAtArchive(ArchiveQuestion question) {
+void Inquiry::LookAtArchive(ArchiveQuestion question, const std::string& restore_from) {
   const absl::Time began = Clock::Real().Now();
   absl::MutexLock lock(&mu_);
   // The answer to an earlier question does not count.
   if (std::exchange(archive_asked_for_, question.directories) != question.directories) has_tried_archive_ = false;
   const bool is_looking = next_archive_look_ == absl::InfiniteFuture();
-  if (config_.archive_dir.empty() || is_looking || (has_tried_archive_ && began < next_archive_look_)) return;
+  const bool has_nothing_to_read = config_.archive_dir.empty() && restore_from.empty();
+  if (has_nothing_to_read || is_looking || (has_tried_archive_ && began < next_archive_look_)) return;
   question.place = config_.archive_dir;
   std::tie(question.wanted_after, question.wanted_through) = wanted_entries_;
   next_archive_look_ = absl::InfiniteFuture();
   const auto reach = std::make_shared<std::optional<ArchiveReach>>();
-  archive_looks_.Run([reach, question] { *reach = FindArchiveReach(question); },
-                     [this, reach, began, asked_for = question.directories] {
-                       const absl::Time now = Clock::Real().Now();
-                       absl::MutexLock report_lock(&mu_);
-                       archive_reach_ = *reach;
-                       has_tried_archive_ = asked_for == archive_asked_for_;
-                       next_archive_look_ =
-                           now + std::clamp(kRestPerArchiveLook * (now - began), kArchiveRestMin, kArchiveRestMax);
-                     });
+  const auto source = std::make_shared<joining::RestoreSource>();
+  const auto look = [reach, source, question, restore_from] {
+    if (!question.place.empty()) *reach = FindArchiveReach(question);
+    *source = DescribeRestoreSource(restore_from);
+  };
+  archive_looks_.Run(look, [this, reach, source, began, asked_for = question.directories] {
+    const absl::Time now = Clock::Real().Now();
+    absl::MutexLock report_lock(&mu_);
+    archive_reach_ = *reach;
+    restore_source_ = *source;
+    has_tried_archive_ = asked_for == archive_asked_for_;
+    next_archive_look_ = now + std::clamp(kRestPerArchiveLook * (now - began), kArchiveRestMin, kArchiveRestMax);
+  });
 }
 
 std::shared_ptr<const storage::LogRun> Inquiry::TakeArchivedEntries(const LogSalvage& salvage) {

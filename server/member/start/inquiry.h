@@ -45,13 +45,14 @@ class Inquiry {
   Metrics::Labels advice() const;
   // Lets Advise() look in the archive for the entries that `salvage` wants. Returns once what it has found, or null.
   std::shared_ptr<const storage::LogRun> TakeArchivedEntries(const LogSalvage& salvage);
-  // An empty member gives no advice, but its archive may be the only one. This looks into it while nobody has a leader.
+  // An empty member gives no advice, but its archive or backup may be the best. This looks at both while nobody has a
+  // leader.
   void WeighArchiveFor(const Survey& survey);
   // Call it while the member has a leader.
   void Rest();
 
  private:
-  void LookAtArchive(ArchiveQuestion question);
+  void LookAtArchive(ArchiveQuestion question, const std::string& restore_from);
 
   const Config& config_;
   const bool forms_empty_;
@@ -64,6 +65,7 @@ class Inquiry {
   mutable absl::Mutex mu_;
   Metrics::Labels advice_ ABSL_GUARDED_BY(mu_);
   std::optional<ArchiveReach> archive_reach_ ABSL_GUARDED_BY(mu_);
+  joining::RestoreSource restore_source_ ABSL_GUARDED_BY(mu_);
   std::set<uint64_t> archive_asked_for_ ABSL_GUARDED_BY(mu_);  // The directories of the latest question.
   bool has_tried_archive_ ABSL_GUARDED_BY(mu_) = false;
   absl::Time next_archive_look_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();

@@ -209,9 +209,11 @@ class Lobby {
       case kApply:
         return Apply(situation);
       case kFound:
+        WarnOfPassedOverArchive(NewestList(survey));
         return Finish(data_.Create(std::nullopt));
       case kEnter: {
         KEEL_ASSIGN_OR_RETURN(Joined joined, FindInCluster(config_, *NewestList(survey)));
+        WarnOfPassedOverArchive(NewestList(survey));
         return Finish(data_.Create(std::move(joined)));
       }
       case kRun:
@@ -256,6 +258,15 @@ class Lobby {
     return Finish(std::move(member));
   }
 
+  // The running cluster outranks the archive, so the member joins it all the same. `member` may be null.
+  void WarnOfPassedOverArchive(const joining::Standing* member) {
+    if (member == nullptr || AwaitsAdmission(*member)) return;
+    gone_back_ = archived_run_.FindPassedOver(*member);
+    if (gone_back_.empty()) return;
+    KEEL_LOG_WARN(gone_back_ +
+                  "; to keep those writes, restore them with `keelctl restore --history` (docs/outage.md)");
+  }
+
   absl::Status Finish(absl::StatusOr<Bootstrapped> member) {
     KEEL_RETURN_IF_ERROR(member.status());
     member->gone_back = gone_back_;
@@ -297,6 +308,7 @@ class Lobby {
     if (const std::optional<joining::Standing>& grant = after.grant(); grant.has_value()) {
       Joined joined{.cluster_id = grant->cluster_id(), .member_id = grant->granted_id()};
       AddPeersOf(*grant, joined.member_id, &joined.peers);
+      if (after.record().promised_attempt() == 0) WarnOfPassedOverArchive(&*grant);
       return Finish(data_.Create(std::move(joined)));
     }
     if (!after.founds()) {

@@ -77,6 +77,49 @@ class ArchivesTest(OutageCase):
             restart(member, f"--data-dir={member.name}.new")
             self.says(member, "the archive holds writes of this cluster")
 
+    def test_a_late_member_warns_of_the_archive_that_the_founding_has_passed_over(self):
+        for members in self.static(3), self.members(4, *QUICK):
+            *early, late = members
+            late.set("--archive-dir={name}.archive", "--archive-interval=100ms")
+            self.launch(*early)
+            self.launch(late)
+            self.archive(late)
+            if "join" in late.settings:  # The only archiver is replaced, and its cluster goes on.
+                lose(late)
+                self.launch(late)
+            self.assertNotIn("founded without", late.log())
+            lose(*members)
+            for member in members:
+                member.set(f"--data-dir={member.name}.new")
+            self.launch(*early)
+            self.launch(late)
+            self.advice("gone back .*founded without the writes in the --archive-dir", *members)
+            kill(*members)
+
+    def test_the_sources_of_all_restoring_members_are_compared(self):
+        a, b, c = members = self.members(3, *QUICK)
+        a.set("--archive-dir=archive", "--archive-interval=100ms")
+        self.launch(*members)
+        self.archive(a, "early")
+        a.do("snapshot", "save", "older")
+        shutil.copytree("archive", "shorter", ignore=shutil.ignore_patterns(".*", "*.partial"))
+        self.archive(a)
+        a.do("snapshot", "save", "newer")
+        shutil.copy("newer", "copy")
+        lose(*members)
+        del a.settings["archive-dir"], a.settings["archive-interval"]
+        b.launch()
+        for own, theirs, text in ("older", "newer", "same backup as older"), ("shorter", "newer", "same backup as shorter"), \
+                ("shorter", "archive", "but that of n11 reaches"):
+            kill(a, c)
+            restart(c, f"--restore-from={theirs}")
+            restart(a, f"--restore-from={own}")
+            self.says(a, text)
+        kill(a)
+        restart(c, "--restore-from=copy")
+        restart(a, "--restore-from=newer")
+        self.assertTrue(self.has(b))
+
     def test_a_leftover_consent_and_another_cluster_id_found_nothing(self):
         a, b, _ = members = self.static(3, "--form-empty")
         a.set("--archive-dir=archive", "--archive-interval=100ms")

@@ -1,0 +1,72 @@
+#include "server/member/joining/restore_source.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include "absl/strings/str_cat.h"
+#include "base/bytes.h"
+#include "base/sha256.h"
+#include "server/member/start/archive_reach.h"
+#include "server/upkeep/archive/location.h"
+
+namespace keel::server {
+namespace {
+
+constexpr std::streamoff kBackupEndBytes = 64 << 10;
+
+uint64_t BackupIdOf(std::string_view bytes) {
+  Sha256 hash;
+  hash.Update(bytes);
+  return ReadLittleEndian64(hash.Finish().data()) | 1;
+}
+
+// A backup ends with its digest or its authentication tag, and a bare database of etcd's begins with its position.
+// Returns an empty string if the file cannot be read.
+std::string ReadEndsOfBackup(const std::string& path) {
+  std::ifstream file(path, std::ios::binary | std::ios::ate);
+  const std::streamoff length = std::clamp<std::streamoff>(file.tellg(), 0, kBackupEndBytes);
+  std::string ends(2 * length, '\0');
+  file.seekg(0).read(ends.data(), length);
+  file.seekg(-length, std::ios::end).read(ends.data() + length, length);
+  return file.good() ? ends : "";
+}
+
+}  // namespace
+
+joining::RestoreSource DescribeRestoreSource(const std::string& place) {
+  joining::RestoreSource source;
+  std::error_code ignored;
+  const bool is_bucket = archive::Location(place).is_bucket();
+  if (is_bucket || std::filesystem::is_directory(place, ignored)) {
+    const ArchiveReach reach = FindArchiveReach({.place = place}).value_or(ArchiveReach());
+    source.set_archive_revision(reach.revision);
+    if (is_bucket && !reach.has_files) source.set_backup_id(BackupIdOf(place));
+  } else if (std::filesystem::is_regular_file(place, ignored)) {
+    if (const std::string ends = ReadEndsOfBackup(place); !ends.empty()) source.set_backup_id(BackupIdOf(ends));
+  }
+  return source;
+}
+
+absl::Status CheckIsBestSource(const std::string& place, const Survey& others) {
+  const joining::RestoreSource own = DescribeRestoreSource(place);
+  if (own.backup_id() == 0 && own.archive_revision() == 0) return absl::OkStatus();  // The restore says what is wrong.
+  for (const joining::Standing& other : others.answers) {
+    const joining::RestoreSource& theirs = other.restore_source();
+    if (theirs.backup_id() == 0 && theirs.archive_revision() == 0) continue;
+    if (theirs.backup_id() != own.backup_id()) {
+      return absl::FailedPreconditionError(absl::StrCat("the --restore-from of ", other.name(),
+                                                        " is not the same backup as ", place,
+                                                        "; compare them with `keelctl snapshot status` or `keelctl "
+                                                        "archive status`, and give all members the newest"));
+    }
+    if (theirs.archive_revision() > own.archive_revision()) {
+      return absl::FailedPreconditionError(absl::StrCat("--restore-from reaches revision ", own.archive_revision(),
+                                                        ", but that of ", other.name(), " reaches ",
+                                                        theirs.archive_revision(), "; copy its files into ", place,
+                                                        ", or restart it without the flag to give them up"));
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace keel::server
