@@ -59,6 +59,7 @@
 #include "server/member/repair/repairer.h"
 #include "server/member/returning_member.h"
 #include "server/member/start/ancestry_keeper.h"
+#include "server/member/start/force_claim.h"
 #include "server/member/start/lobby.h"
 #include "server/member/start/lookout.h"
 #include "server/member/start/waiting_page.h"
@@ -200,6 +201,7 @@ class ServerImpl final : public Server {
     KEEL_RETURN_IF_ERROR(ExpandShorthands(&config_));
     KEEL_RETURN_IF_ERROR(config_.Validate());
     LogStart(config_);
+    const bool holds_force = ClaimForce(config_);
     KEEL_RETURN_IF_ERROR(CheckFreeDescriptors());
     KEEL_RETURN_IF_ERROR(OpenClientPorts());
     KEEL_ASSIGN_OR_RETURN(auth_, ReadAuthOptions(config_));
@@ -208,7 +210,7 @@ class ServerImpl final : public Server {
     KEEL_RETURN_IF_ERROR(ProbeListen(config_.listen_peer_urls));
     for (const LayerPort& port : PortsOfLayers(config_.layers)) KEEL_RETURN_IF_ERROR(ProbeListen(port.urls));
     storage::DataDir::RemoveLeftovers(config_.data_dir);
-    KEEL_ASSIGN_OR_RETURN(data_, OpenData());
+    KEEL_ASSIGN_OR_RETURN(data_, OpenData(holds_force));
     AtStop([this] { CloseState(); });
     KEEL_RETURN_IF_ERROR(CheckFreeDescriptors());  // The state keeps all its tables open.
     if (config_.initial_corrupt_check && !config_.drill && data_.store->bootstrapped()) {
@@ -308,7 +310,7 @@ class ServerImpl final : public Server {
 
   bool Joins() const { return !config_.join.empty(); }
 
-  absl::StatusOr<Bootstrapped> OpenData() {
+  absl::StatusOr<Bootstrapped> OpenData(bool holds_force) {
     if (!config_.discovery_srv.empty() && !storage::DataDir::HasIdentity(config_.data_dir).value_or(true)) {
       DiscoverInitialCluster(&config_);
     }
@@ -316,7 +318,7 @@ class ServerImpl final : public Server {
       for (auto* front : {&*client_front_, &*metrics_front_}) front->Refuse(reason, metrics);
       ListenWherePossible();
     };
-    return Bootstrap(config_, &sync_times_, {.tls = &tls_, .on_wait = on_wait});
+    return Bootstrap(config_, &sync_times_, {.tls = &tls_, .on_wait = on_wait, .holds_force = holds_force});
   }
 
   // With --join, a member whose directory the cluster refuses joins anew instead of ending.

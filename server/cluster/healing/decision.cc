@@ -93,7 +93,8 @@ class StartRules {
   }
   bool IsSound() const { return own_.state() == Standing::SOUND && own_.log() == Standing::SOUND; }
   bool IsForced() const {
-    const bool is_spent = flags_.drills ? now_.record.is_drill() : now_.record.was_forced() || now_.was_forced_since;
+    const bool was_forced = (now_.record.was_forced() && !flags_.holds_force) || now_.was_forced_since;
+    const bool is_spent = flags_.drills ? now_.record.is_drill() : was_forced;
     return (flags_.forces || flags_.drills) && own_.waits() && (!is_spent || HasUnfinishedRecovery(now_));
   }
   bool AsksToRecover() const {
@@ -475,9 +476,8 @@ class StartRules {
     if (!accepts && !AsksToRecover()) return std::nullopt;
     if (const std::string objection = Objection(); !objection.empty()) {
       if (IsForced() && IsOutage()) {
-        return Decision{kRefuse,
-                        absl::StrCat("--force-new-cluster would lose more than it must: ", objection,
-                                     "; start without the flag and run `keelctl doctor`, or stop that member")};
+        return Decision{kRefuse, absl::StrCat("--force-new-cluster would lose more than it must: ", objection,
+                                              "; start without the flag, and run `keelctl doctor`")};
       }
       if (own_.is_set_back()) return RunOlderCopy();
       return Decision{
@@ -566,6 +566,8 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (decision.step == kWait && !own.waits() && ForeignCluster(own, survey) != 0) {
     for (const Standing& other : survey.answers) record->mutable_stopped_for()->MergeFrom(other.peer_urls());
   }
+  // An overruled flag must not fire later either.
+  if (situation.flags.forces && decision.step == kRefuse && HasState(own)) record->set_was_forced(true);
   if (decision.step == kMarkCopy) record->set_is_copy(true);
   if (decision.step == kLeave) {
     record->set_leaves(true);

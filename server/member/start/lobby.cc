@@ -93,6 +93,7 @@ class Lobby {
     archived_run_.Compare(data_.join_file().record(), &situation);
     inquiry_.Complete(data_.join_file().record(), began_, &situation);
     situation.own.set_archive_is_in_use(situation.is_archived);
+    situation.flags.holds_force = holds_force_;
     return situation;
   }
 
@@ -124,6 +125,7 @@ class Lobby {
     const auto remember = [&](joining::Record& record) { Remember(situation, survey, decision, &record); };
     if (decision.step == kWait) {
       if (looks) KEEL_RETURN_IF_ERROR(data_.join_file().Update(remember));
+      if (Fellows(situation.own, survey).Newest(&joining::Standing::leads) != nullptr) holds_force_ = false;
       inquiry_.Advise(situation, survey);
       return Wait(situation, decision.reason);
     }
@@ -464,6 +466,7 @@ class Lobby {
   std::map<uint64_t, absl::Time> told_at_;                // By Standing.process.
   std::map<uint64_t, std::string> borrowed_for_;          // The last question that each member has answered.
   std::string gone_back_;
+  bool holds_force_ = options_.holds_force;  // It ends with the outage.
   bool has_copied_ = false;
   bool refuses_clients_ = false;
   WaitingLog forming_log_{"waiting to form or join a cluster"};

@@ -16,6 +16,7 @@ struct LobbyOptions {
   // It hears why the member waits, and gets the page for /metrics. If it is null, a reason to wait is an error.
   // An empty reason ends the wait.
   std::function<void(const std::string& reason, const std::string& metrics)> on_wait;
+  bool holds_force = false;  // The result of ClaimForce().
 };
 
 // Blocks until the member may run, however long that takes, and answers at the peer port while it waits. `observer` may

@@ -282,6 +282,46 @@ class ConsentTest(OutageCase):
             member.launch()
         self.assertTrue(self.has(c) and self.has(c, "EARLY"))
 
+    def test_force_new_cluster_is_spent_by_a_start_that_fails(self):
+        c, a, *others = self.launch(*self.static(4))
+        port = c.settings["listen-client-urls"]
+
+        def fail_at_a_port():
+            c.set(f"--listen-client-urls={a.url}")
+            self.refuses(c, "already in use")
+            c.set(f"--listen-client-urls={port}")
+            self.put(a, "first")
+
+        def fail_beside_a_newer_log():
+            self.put(a, "second")
+            kill(*others)
+            self.advice("the quorum is lost", a)
+            self.refuses(c, "holds later writes")
+
+        for fail, key in (fail_at_a_port, "first"), (fail_beside_a_newer_log, "second"):
+            c.stop()
+            c.set("--force-new-cluster")
+            fail()
+            kill(a, *others)
+            c.launch()
+            self.wait(lambda: "ignoring --force-new-cluster" in c.log()[c.log_start:] or c.probe("/health") == 200)
+            self.assertNotIn("forced a new cluster", c.log())
+            self.launch(a, *others)
+            self.assertTrue(self.has(c, key))
+            c.stop()
+            del c.settings["force-new-cluster"]
+            self.launch(c)
+
+        # A start that finds the member still running spends nothing.
+        kill(a, *others)
+        running = c.process
+        c.set("--force-new-cluster")
+        c.launch()
+        self.assertEqual(c.process.wait(120), 1)
+        c.process = running
+        c.stop()
+        self.assertEqual(len(listed(*self.launch(c))), 1)
+
     def test_a_token_is_void_once_it_would_lose_more_than_its_advice_said(self):
         a, b, c = self.launch(*self.static(3))
         kill(b)

@@ -55,6 +55,16 @@ TEST_F(DecisionTest, AForcedStartWaitsForTheOthersAndYieldsToANewerLogOrAMajorit
   EXPECT_EQ(Next(), kRun);
 }
 
+TEST_F(DecisionTest, OnlyTheStartThatHasClaimedTheFlagIsForced) {
+  now_.flags.forces = true;
+  Answers(2).set_last_index(11);
+  Remember(now_, survey_, Decide(now_, survey_), &now_.record);
+  survey_ = {};
+  EXPECT_EQ(Next(), kRun);
+  now_.flags.holds_force = true;
+  EXPECT_EQ(Next(), kRecover);
+}
+
 TEST_F(DecisionTest, OnlyARollbackAfterAForkGivesItUp) {
   survey_.answers.reserve(3);
   *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
