@@ -162,7 +162,7 @@ class DataDirImpl final : public DataDir {
       if (!is_missing) KEEL_RETURN_IF_ERROR(disk_.Rename(path, absl::StrCat(path_, "/", kSetAsidePrefix, name)));
       KEEL_RETURN_IF_ERROR(ReplaceFile(disk_, path, EncodeIdentity(*identity_)));
       found = absl::StrCat(path, is_missing ? " was missing" : " was damaged");
-      KEEL_LOG_WARN("restored the member file from its other copy", {{"damage", found}});
+      KEEL_LOG_WARN("restored the member file from another copy", {{"damage", found}});
     }
     return found;
   }
@@ -273,6 +273,13 @@ absl::StatusOr<std::optional<MemberIdentity>> DataDir::ReadIdentity(const std::s
   const absl::Status& why = absl::IsNotFound(read.status()) ? copy.status() : read.status();
   if (!absl::IsDataLoss(why)) return why;
   return absl::DataLossError(absl::StrCat(why.message(), ", and there is no sound copy. ", kLostMemberAdvice));
+}
+
+absl::Status DataDir::RestoreIdentity(const std::string& path, const MemberIdentity& identity) {
+  KEEL_ASSIGN_OR_RETURN(const int lock, Lock(path));
+  DataDirImpl dir(path, lock, identity);
+  KEEL_RETURN_IF_ERROR(dir.RepairIdentity().status());
+  return ReplaceFile(dir.disk(), absl::StrCat(path, "/", kIdentityCopyName), EncodeIdentity(identity));
 }
 
 void DataDir::RemoveLeftovers(const std::string& path) {

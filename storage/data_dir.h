@@ -67,6 +67,8 @@ class DataDir {
   static absl::StatusOr<bool> HasIdentity(const std::string& path);
   // The identity that lies there, as of Open(); nullopt: none. Changes nothing, whoever uses the directory.
   static absl::StatusOr<std::optional<MemberIdentity>> ReadIdentity(const std::string& path);
+  // Writes both member files of a directory that has no sound one, and keeps the damaged ones. Fails like Open().
+  static absl::Status RestoreIdentity(const std::string& path, const MemberIdentity& identity);
   // Removes what a member that was killed had not finished and nobody will read: it may be what fills the disk. Nothing
   // while another process uses the directory; what cannot be removed stays.
   static void RemoveLeftovers(const std::string& path);

@@ -21,11 +21,13 @@
 #include "server/member/member_auth.h"
 #include "server/member/member_encryption.h"
 #include "server/member/member_tls.h"
+#include "server/member/start/lost_identity.h"
 #include "server/transport/http/client_listener.h"
 #include "server/transport/net/listen_socket.h"
 #include "storage/data_dir.h"
 #include "storage/log/log_format.h"
 #include "storage/log_link.h"
+#include "storage/state/current_files.h"
 #include "storage/state/state_format.h"
 
 namespace keel::server {
@@ -106,6 +108,12 @@ absl::Status CheckFoundersDiffer(const Config& config) {
   return absl::OkStatus();
 }
 
+absl::StatusOr<std::optional<storage::MemberIdentity>> IdentityAtStart(const Config& config) {
+  JoinFile join_file(config.data_dir);
+  const auto lost = join_file.Read().ok() ? FindLostIdentity(config, join_file.record()) : std::nullopt;
+  return lost.has_value() ? lost : storage::DataDir::ReadIdentity(config.data_dir);
+}
+
 }  // namespace
 
 absl::Status CheckFreeDescriptors() {
@@ -133,8 +141,7 @@ absl::Status CheckStart(Config config) {
   KEEL_RETURN_IF_ERROR(tls.ReadFiles());
   if (config.initial_cluster.size() > 1 || !config.join.empty()) KEEL_RETURN_IF_ERROR(tls.CheckPeerCertificates());
   KEEL_RETURN_IF_ERROR(ReadAuthOptions(config).status());
-  KEEL_ASSIGN_OR_RETURN(const std::optional<storage::MemberIdentity> identity,
-                        storage::DataDir::ReadIdentity(config.data_dir));
+  KEEL_ASSIGN_OR_RETURN(const std::optional<storage::MemberIdentity> identity, IdentityAtStart(config));
   KEEL_RETURN_IF_ERROR(CheckPaths(config));
   WarnOfUnusableRestore(config);
   KEEL_RETURN_IF_ERROR(
@@ -147,6 +154,7 @@ absl::Status CheckStart(Config config) {
     return CheckFirstStart(config);
   }
   KEEL_RETURN_IF_ERROR(storage::CheckLogFormat(config.data_dir + "/log"));
+  if (storage::CanRepairCurrentFiles(config.data_dir + "/state")) return absl::OkStatus();
   return storage::CheckStateFormat(config.data_dir + "/state");
 }
 

@@ -120,9 +120,7 @@ absl::StatusOr<std::optional<uint64_t>> ReadCurrent(const std::string& dir) {
   const char* last = name.data() + name.size();
   auto [end, parse_error] = std::from_chars(first, last, number);
   if (!std::string_view(name).starts_with(kPrefix) || parse_error != std::errc() || end != last || number == 0) {
-    return absl::DataLossError(
-        absl::StrCat("state: ", path, " does not name a generation; if no peer repairs it and there is one folder gen-*, "
-                                      "write that name into the file"));
+    return absl::DataLossError(absl::StrCat("state: ", path, " does not name a generation"));
   }
   return number;
 }

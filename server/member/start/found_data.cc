@@ -15,9 +15,12 @@
 #include "server/member/repair/peers_file.h"
 #include "server/member/start/ancestry_keeper.h"
 #include "server/member/start/drill_check.h"
+#include "server/member/start/lost_identity.h"
 #include "server/member/start/mount_table.h"
 #include "storage/data_files.h"
+#include "storage/encryption/inventory.h"
 #include "storage/member_disk.h"
+#include "storage/state/current_files.h"
 #include "storage/state/medium.h"
 
 namespace keel::server {
@@ -121,6 +124,9 @@ absl::Status FoundData::Look() {
   // A sound state stays open, because opening it may take long, and a peer may be copying it.
   if (found_.own.state() != Standing::SOUND || MountsOf(config_.data_dir) != mounts_) Close();
   found_ = {.has_had_data = found_.has_had_data};
+  KEEL_RETURN_IF_ERROR(storage::DataDir::HasIdentity(config_.data_dir).status());
+  KEEL_RETURN_IF_ERROR(join_file_->Read());
+  KEEL_RETURN_IF_ERROR(RestoreIdentity());
   KEEL_ASSIGN_OR_RETURN(const bool has_identity, storage::DataDir::HasIdentity(config_.data_dir));
   KEEL_RETURN_IF_ERROR(join_file_->Read());
   const bool has_vanished = found_.has_had_data && !join_file_->record().has_left() && !join_file_->record().leaves();
@@ -159,6 +165,16 @@ absl::Status FoundData::Look() {
   if (!AwaitsVolume(note)) return Describe(note);
   found_.has_had_data = had_data;
   return absl::OkStatus();
+}
+
+absl::Status FoundData::RestoreIdentity() {
+  std::optional<storage::MemberIdentity> identity = FindLostIdentity(config_, join_file_->record());
+  if (!identity.has_value()) return absl::OkStatus();
+  Close();
+  KEEL_RETURN_IF_ERROR(storage::CheckKeys(config_.data_dir, keys_));
+  identity->is_encrypted = !keys_.empty();
+  handled_.is_repaired = true;
+  return storage::DataDir::RestoreIdentity(config_.data_dir, *identity);
 }
 
 bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
@@ -201,7 +217,9 @@ absl::Status FoundData::LookAtState() {
   if (member_->store != nullptr) return absl::OkStatus();
   storage::DataDir& dir = *member_->data_dir;
   KEEL_ASSIGN_OR_RETURN(const std::string repaired, dir.RepairIdentity());
-  handled_.is_repaired = handled_.is_repaired || !repaired.empty();
+  KEEL_ASSIGN_OR_RETURN(const std::string rewritten, storage::RepairCurrentFiles(dir.state_dir()));
+  if (!rewritten.empty()) KEEL_LOG_WARN("rewrote a file that names the current state", {{"damage", rewritten}});
+  handled_.is_repaired = handled_.is_repaired || !repaired.empty() || !rewritten.empty();
   KEEL_RETURN_IF_ERROR(BeginReencryption(dir));
   const absl::StatusOr<std::optional<std::string>> current = storage::CurrentGeneration(dir.state_dir());
   absl::StatusOr<std::unique_ptr<storage::StateStore>> store =
@@ -234,7 +252,8 @@ absl::Status FoundData::HeedNote() {
     KEEL_RETURN_IF_ERROR(WriteDamageNote(*member_->data_dir, *note_));
   }
   if (!note_.has_value() || note_->kind == DamageNote::Kind::kAbstaining) return absl::OkStatus();
-  if (IsAbsence(note_->what) && store->damage().ok() && store->Scrub([](size_t) { return absl::OkStatus(); }).ok()) {
+  const bool may_be_over = IsAbsence(note_->what) || absl::StrContains(note_->what, "/CURRENT ");
+  if (may_be_over && store->damage().ok() && store->Scrub([](size_t) { return absl::OkStatus(); }).ok()) {
     KEEL_LOG_WARN("files that could not be read are back, and sound", {{"damage", note_->what}});
     note_.reset();
     return RemoveDamageNote(config_.data_dir);
@@ -450,11 +469,11 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   KEEL_RETURN_IF_ERROR(OpenLog(decision));
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
   const int64_t now = std::max(absl::ToUnixMicros(absl::Now()), join_file_->record().started_at() + 1);
-  // The time only helps to tell copies apart, so a full disk must not stop the start here.
+  // These fields only help after an accident, so a full disk must not stop the start here.
   join_file_
       ->Update([&](joining::Record& record) {
         record.set_started_at(now);
-        record.set_start(member_->identity.starts);
+        RepeatIdentity(member_->identity, &record);
         record.set_place(config_.drill ? "" : PlaceOfDirectory(config_.data_dir));
       })
       .IgnoreError();

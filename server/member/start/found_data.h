@@ -48,6 +48,7 @@ class FoundData {
  private:
   // Returns true if the member must wait for a mount, and then describes it as one that cannot use its files.
   bool AwaitsVolume(const std::optional<VolumeNote>& note);
+  absl::Status RestoreIdentity();
   absl::Status OpenDir();
   absl::Status LookAtState();
   absl::Status HeedNote();

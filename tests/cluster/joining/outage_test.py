@@ -184,11 +184,6 @@ class PassingFaultTest(OutageCase):
             os.rename(name, f"{a.name}/{name}")
             self.launch(a)
             self.assertEqual(a.call("kv/range", key=b64("kept"))["header"]["revision"], "2")
-        a.stop()
-        write(f"{a.name}/state/CURRENT", "")
-        self.refuses(a, "write that name into the file")
-        write(f"{a.name}/state/CURRENT", *glob.glob("gen-*", root_dir=f"{a.name}/state"))
-        self.assertTrue(self.has(*self.launch(a)))
 
     def test_every_low_limit_on_descriptors_is_named(self):
         (a,) = self.static(1)

@@ -394,7 +394,7 @@ TEST_F(BootstrapRefusalTest, ADirectoryThatLostItsIdentityKeepsItsData) {
   server_->Stop();
   server_.reset();
   fs::rename(config.data_dir + "/MEMBER", config.data_dir + "/saved");
-  fs::remove(config.data_dir + "/MEMBER.copy");
+  for (const char* name : {"/MEMBER.copy", "/JOIN", "/VOTE"}) fs::remove(config.data_dir + name);
   EXPECT_EQ(Refusal(config).code(), absl::StatusCode::kDataLoss);
   fs::rename(config.data_dir + "/saved", config.data_dir + "/MEMBER");
   ASSERT_NO_FATAL_FAILURE(StartAndWait(config));
@@ -407,7 +407,7 @@ TEST_F(BootstrapRefusalTest, AnInterruptedFirstStartBeginsAnew) {
   ASSERT_NO_FATAL_FAILURE(Start(config));  // No quorum, so nothing is written to the log.
   server_->Stop();
   server_.reset();
-  for (const char* name : {"/MEMBER", "/MEMBER.copy", "/VOTE"}) fs::remove(config.data_dir + name);
+  for (const char* name : {"/MEMBER", "/MEMBER.copy", "/JOIN", "/VOTE"}) fs::remove(config.data_dir + name);
   // What an attempt to begin anew had put there before it was killed.
   fs::create_directories(config.data_dir + "/incoming/state/gen-1");
   // With other flags, too: the operator may have corrected them.

@@ -1,0 +1,35 @@
+#include "server/member/start/lost_identity.h"
+
+#include <algorithm>
+#include "server/member/start/volume_note.h"
+#include "storage/data_files.h"
+#include "storage/log/vote_file.h"
+#include "storage/log_claim.h"
+
+namespace keel::server {
+
+void RepeatIdentity(const storage::MemberIdentity& identity, joining::Record* record) {
+  record->set_cluster_id(identity.cluster_id);
+  record->set_member_id(identity.member_id);
+  record->set_directory_id(identity.directory_id);
+  record->set_name(identity.name);
+  record->set_start(identity.starts);
+}
+
+std::optional<storage::MemberIdentity> FindLostIdentity(const Config& config, const joining::Record& record) {
+  const auto read = storage::DataDir::ReadIdentity(config.data_dir);
+  const bool is_lost = read.ok() ? !read->has_value() : absl::IsDataLoss(read.status());
+  if (!is_lost || !record.aside_name().empty()) return std::nullopt;
+  storage::MemberIdentity identity{record.cluster_id(), record.member_id(), record.name(), record.directory_id()};
+  if (const auto note = ReadVolumeNote(config); note.has_value() && record.directory_id() == 0)
+    identity = {note->cluster_id, note->member_id, config.name, note->directory_id};
+  // The count of starts must come from the directory itself, or an older copy would pass for the latest.
+  const auto vote = storage::VoteFile(&storage::Disk::Real(), config.data_dir + "/" + storage::kVoteName).Read();
+  if (!vote.ok()) return std::nullopt;
+  identity.starts = std::max(record.start(), vote->value_or(storage::VoteRecord()).start);
+  if (identity.starts == 0 || !storage::LogClaim::IsMarked(config.data_dir + "/log", identity.directory_id))
+    return std::nullopt;
+  return identity;
+}
+
+}  // namespace keel::server

@@ -1,0 +1,20 @@
+#pragma once
+
+// The file JOIN and the note of the volumes repeat who a member is. So a directory that has lost both copies of MEMBER
+// keeps its vote and its writes.
+
+#include <optional>
+#include "proto/joining.pb.h"
+#include "server/member/config.h"
+#include "storage/data_dir.h"
+
+namespace keel::server {
+
+// Notes in `record` what FindLostIdentity() needs. Call it at each start.
+void RepeatIdentity(const storage::MemberIdentity& identity, joining::Record* record);
+
+// Returns what the member files held, if both are missing or damaged and the log's mark confirms the directory's id.
+// `is_encrypted` is not set. `record` is the content of JOIN. It changes nothing.
+std::optional<storage::MemberIdentity> FindLostIdentity(const Config& config, const joining::Record& record);
+
+}  // namespace keel::server
