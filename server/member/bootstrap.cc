@@ -165,7 +165,7 @@ absl::Status CheckFirstStart(const Config& config) {
   if (config.force_new_cluster) {
     return Refused(config.data_dir, "holds no member that --force-new-cluster could go on with");
   }
-  if (config.drill) return Refused(config.data_dir, "holds no copy of a member for --drill");
+  if (config.drill) return Refused(config.data_dir, "holds no member for --drill");
   return config.ValidateFirstStart();
 }
 

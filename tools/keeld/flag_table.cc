@@ -787,7 +787,7 @@ const Flag kFlags[] = {
     {.name = "drill",
      .kind = kBool,
      .default_text = "false",
-     .help = "Serve a copy of a member's data directory as a cluster of its own, which contacts no other member.",
+     .help = "Serve a temporary copy of --data-dir as a cluster of its own, which contacts no other member.",
      .set = SetBool<&Config::drill>},
     // Compaction, watch.
     {.name = "auto-compaction-mode",

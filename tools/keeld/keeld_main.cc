@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <iostream>
+#include <memory>
 #include <optional>
 #include <string>
 #include <thread>
@@ -20,6 +21,7 @@
 #include "server/member/bootstrap.h"
 #include "server/member/member_archive.h"
 #include "server/member/server.h"
+#include "server/member/start/drill_copy.h"
 #include "server/member/start_check.h"
 #include "storage/volume_pin.h"
 #include "tools/keeld/flags.h"
@@ -101,8 +103,13 @@ class StopSignal {
   int signal_ ABSL_GUARDED_BY(mu_) = 0;
 };
 
-// Runs the member until it ends, and returns the exit code. Returns nullopt when it is to be started again.
-std::optional<int> RunMember(const server::Config& config, StopSignal* stop) {
+struct Ending {
+  int code = 0;
+  int signal = 0;  // If it is set, the process ends by this signal.
+};
+
+// Runs the member until it ends. Returns nullopt when it is to be started again.
+std::optional<Ending> RunMember(const server::Config& config, StopSignal* stop) {
   auto server = server::Server::Start(config, [stop, &config](absl::Status status) {
     // Whatever has failed first, an exchanged volume is its cause, and the pin keeps the member from writing to it.
     if (const absl::Status pinned = storage::VolumePin::Check(config.data_dir); !pinned.ok()) {
@@ -117,9 +124,9 @@ std::optional<int> RunMember(const server::Config& config, StopSignal* stop) {
     KEEL_LOG_WARN("the member has been permanently removed from the cluster",
                   {{"error", std::string(server.status().message())}});
     FlushLog();
-    return 0;
+    return Ending();
   }
-  if (!server.ok()) return Fail("cannot start the member", server.status());
+  if (!server.ok()) return Ending{.code = Fail("cannot start the member", server.status())};
   stop->Serve();
   (*server)->OnReady(NotifyReady);
   // Ends the wait below as a signal from outside does.
@@ -138,9 +145,9 @@ std::optional<int> RunMember(const server::Config& config, StopSignal* stop) {
   server->reset();
   if (removed) {
     FlushLog();
-    return 0;
+    return Ending();
   }
-  return EndBy(signal);
+  return Ending{.signal = signal};
 }
 
 int Run(CommandLine line) {
@@ -158,8 +165,18 @@ int Run(CommandLine line) {
   static auto* const stop = new StopSignal(signals);  // Its thread may outlive everything.
   RaiseDescriptorLimit();  // RocksDB keeps its files open, and every client takes a descriptor.
 
+  std::unique_ptr<server::DrillCopy> drill;
+  if (line.config.drill) {
+    auto copy = server::DrillCopy::Make(line.config);
+    if (!copy.ok()) return Fail("cannot start the member", copy.status());
+    drill = *std::move(copy);
+    line.config.data_dir = drill->data_dir();
+  }
   while (true) {
-    if (const std::optional<int> code = RunMember(line.config, stop)) return *code;
+    if (const std::optional<Ending> ending = RunMember(line.config, stop)) {
+      drill.reset();
+      return ending->signal != 0 ? EndBy(ending->signal) : ending->code;
+    }
     KEEL_LOG_INFO("restarting the member within its process");
     line.config.has_run = true;
   }

@@ -158,16 +158,16 @@ class StartRules {
             "without data"};
   }
 
+  // The original's peers and clients must not take the drill for it.
   Verdict Drill() const {
-    if (now_.record.is_drill() && !flags_.drills && !flags_.forces)
-      return Decision{kRefuse,
-                      "the data directory has been used for a drill, and cannot return to its cluster; start it with "
-                      "--drill, or replace the member (docs/operations.md)"};
-    const bool has_own_address =
-        absl::c_none_of(own_.members(), [this](const Standing::Member& listed) { return IsAt(listed, own_); });
-    if (!flags_.drills || now_.record.is_drill() || has_own_address) return std::nullopt;
+    if (!flags_.drills || now_.record.is_drill()) return std::nullopt;
+    const bool has_members_peer_url =
+        absl::c_any_of(own_.members(), [this](const Standing::Member& listed) { return IsAt(listed, own_); });
+    if (!has_members_peer_url && !now_.has_members_client_url)
+      return HasState(own_) && (now_.is_removed || own_.is_unlisted()) ? Verdict(Decision{kTakeSeat}) : std::nullopt;
     return Decision{kRefuse,
-                    "--drill is for a copy, but the peer URL is that of an original member; give the copy its own"};
+                    absl::StrCat("--drill needs its own address, but the ", has_members_peer_url ? "peer" : "client",
+                                 " URL is that of an original member; give it another --address")};
   }
 
   Verdict Copy() const {

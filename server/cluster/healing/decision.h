@@ -42,10 +42,11 @@ struct Situation {
   bool is_archived = false;       // The directory is empty, and the archive has files of the cluster of the flags.
   std::set<std::string> former_peers = {};  // The directory is empty. These may have its data, and the flags omit them.
   bool has_no_peers = false;
-  bool has_had_data = false;  // This process has seen a member in the directory.
-  bool has_served = false;    // The member runs, and has been up to date with a leader since its start.
-  double waited = 0;          // For how many election timeouts the member has been starting, or without a leader.
-  double rivalled = 0;        // For how many of them each survey has shown an ElderRival().
+  bool has_members_client_url = false;  // A drill advertises a client URL that its state lists.
+  bool has_had_data = false;            // This process has seen a member in the directory.
+  bool has_served = false;              // The member runs, and has been up to date with a leader since its start.
+  double waited = 0;    // For how many election timeouts the member has been starting, or without a leader.
+  double rivalled = 0;  // For how many of them each survey has shown an ElderRival().
   StartFlags flags;
 };
 
@@ -58,6 +59,7 @@ struct Decision {
     kMarkOutdated,  // Note that the directory is an older copy.
     kLeave,         // Set all data aside.
     kCopyState,     // Replace the state by that of one of `donors`.
+    kTakeSeat,      // Let a drill's copy of a removed member stand for a voter that is left.
     kApply,         // Form or join a cluster by the rules of Applicant.
     kFound,         // Begin as a member of --initial-cluster.
     kEnter,         // Begin as the member that was added at this address.

@@ -6,6 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "base/check.h"
 #include "base/log.h"
 #include "base/random.h"
 #include "base/status_macros.h"
@@ -13,8 +14,8 @@
 #include "server/member/first_start.h"
 #include "server/member/member_encryption.h"
 #include "server/member/repair/peers_file.h"
+#include "server/member/returning_member.h"
 #include "server/member/start/ancestry_keeper.h"
-#include "server/member/start/drill_check.h"
 #include "server/member/start/lost_identity.h"
 #include "server/member/start/mount_table.h"
 #include "storage/data_files.h"
@@ -61,6 +62,13 @@ absl::Status CheckIsEmpty(const Config& config) {
   return absl::DataLossError(absl::StrCat(
       "data directory ", config.data_dir,
       " holds data but no file MEMBER that says whose; restore that file, or give this member an empty directory"));
+}
+
+bool ListsAnyClientUrl(const storage::StateStore& store, const std::vector<Url>& urls) {
+  const std::vector<std::string> texts = UrlTexts(urls);
+  return std::ranges::any_of(store.members(), [&texts](const storage::MemberRecord& member) {
+    return std::ranges::find_first_of(member.client_urls, texts) != member.client_urls.end();
+  });
 }
 
 raft::EntryId PositionOf(const storage::StateStore& store) {
@@ -128,7 +136,6 @@ absl::Status FoundData::Look() {
   KEEL_RETURN_IF_ERROR(join_file_->Read());
   KEEL_RETURN_IF_ERROR(RestoreIdentity());
   KEEL_ASSIGN_OR_RETURN(const bool has_identity, storage::DataDir::HasIdentity(config_.data_dir));
-  KEEL_RETURN_IF_ERROR(join_file_->Read());
   const bool has_vanished = found_.has_had_data && !join_file_->record().has_left() && !join_file_->record().leaves();
   const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
   if (!has_identity && (AwaitsVolume(note) || has_vanished)) return absl::OkStatus();
@@ -204,7 +211,6 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
 
 absl::Status FoundData::OpenDir() {
   if (member_->data_dir != nullptr) return absl::OkStatus();
-  if (config_.drill) KEEL_RETURN_IF_ERROR(CheckIsSeparateCopy(config_.data_dir, join_file_->record()));
   if (!has_found_room_) KEEL_RETURN_IF_ERROR(storage::MemberDisk(config_.data_dir).CheckStart());
   has_found_room_ = true;
   KEEL_ASSIGN_OR_RETURN(member_->key_scope, UnlockDataDir(config_, keys_));
@@ -316,6 +322,7 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   Standing& own = found_.own;
   if (store != nullptr) {
     DescribeState(FactsOf(*store), &own);
+    found_.has_members_client_url = config_.drill && ListsAnyClientUrl(*store, config_.advertise_client_urls);
     found_.is_removed = std::ranges::binary_search(store->removed_members(), own.member_id());
     if (own.state() == Standing::SOUND) donor_.Offer(store, member_->data_dir->incoming_dir());
   }
@@ -421,6 +428,24 @@ absl::Status FoundData::Leave() {
   return absl::OkStatus();
 }
 
+absl::Status FoundData::TakeSeat() {
+  KEEL_CHECK(config_.drill);
+  const std::vector<storage::MemberRecord> members = member_->store->members();
+  const auto seat = std::ranges::find_if(members, [this](const storage::MemberRecord& member) {
+    return member.id != found_.own.member_id() && std::ranges::count(found_.own.voters(), member.id) > 0;
+  });
+  if (seat == members.end()) return RemovedError(found_.own.member_id());
+  storage::MemberIdentity identity = member_->identity;
+  identity.member_id = seat->id;
+  identity.starts = std::max(identity.starts, seat->directory.starts);
+  if (seat->directory.id != 0) identity.directory_id = seat->directory.id;
+  Close();
+  for (const char* const name : {storage::kIdentityName, storage::kIdentityCopyName})
+    KEEL_RETURN_IF_ERROR(storage::RemoveFile(storage::Disk::Real(), config_.data_dir + "/" + name));
+  KEEL_RETURN_IF_ERROR(storage::LogClaim::Mark(config_.data_dir + "/log", identity.directory_id));
+  return storage::DataDir::RestoreIdentity(config_.data_dir, identity);
+}
+
 absl::StatusOr<Bootstrapped> FoundData::Create(std::optional<Joined> joined) {
   KEEL_RETURN_IF_ERROR(OpenDir());
   if (storage::DataDir::HasIdentity(config_.data_dir).value_or(true))
@@ -474,7 +499,6 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
       ->Update([&](joining::Record& record) {
         record.set_started_at(now);
         RepeatIdentity(member_->identity, &record);
-        record.set_place(config_.drill ? "" : PlaceOfDirectory(config_.data_dir));
       })
       .IgnoreError();
   if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());

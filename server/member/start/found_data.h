@@ -41,6 +41,7 @@ class FoundData {
 
   absl::Status ReplaceState(const std::string& checkpoint);
   absl::Status Leave();
+  absl::Status TakeSeat();  // REQUIRES: the directory is a drill's copy, and has a state.
   // These hand the directory over to the member: an empty one, or one with data.
   absl::StatusOr<Bootstrapped> Create(std::optional<Joined> joined);
   absl::StatusOr<Bootstrapped> Open(const Decision& decision);

@@ -208,6 +208,8 @@ class Lobby {
         return data_.Leave();
       case kCopyState:
         return CopyState(decision, situation, survey);
+      case kTakeSeat:
+        return data_.TakeSeat();
       case kApply:
         return Apply(situation);
       case kFound:

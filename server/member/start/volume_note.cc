@@ -4,22 +4,19 @@
 #include <unistd.h>
 #include <algorithm>
 #include <cerrno>
-#include <cstdlib>
 #include <filesystem>
 #include <iomanip>
 #include <map>
 #include <sstream>
 #include <vector>
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "base/crc32c.h"
 #include "base/log.h"
-#include "base/sha256.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
 #include "server/cluster/joining/layout.h"
 #include "server/member/bootstrap.h"
+#include "server/member/start/cache_folder.h"
 #include "storage/disk.h"
 
 namespace keel::server {
@@ -29,26 +26,8 @@ constexpr size_t kVolumeNotesMax = 1000;
 constexpr char kVolumeNoteExtension[] = ".volume";
 constexpr std::array<const char*, 3> kVolumeParts = {"", "/log", "/state"};
 
-absl::StatusOr<std::string> VolumeNoteFolder(bool creates) {
-  if (const char* const given = std::getenv("CACHE_DIRECTORY"); given != nullptr && *given == '/') {
-    const std::string first(*absl::StrSplit(given, ':').begin());
-    if (creates) KEEL_RETURN_IF_ERROR(storage::CreateDirs(first));
-    return first;
-  }
-  const std::string folder = absl::StrCat("/var/tmp/keel-", ::geteuid());
-  struct stat file {};
-  if ((creates && ::mkdir(folder.c_str(), S_IRWXU) != 0 && errno != EEXIST) || ::lstat(folder.c_str(), &file) != 0)
-    return absl::ErrnoToStatus(errno, folder);
-  // Every user can create that name, and could then keep the member from starting.
-  if (!S_ISDIR(file.st_mode) || file.st_uid != ::geteuid() || (file.st_mode & (S_IWGRP | S_IWOTH)) != 0)
-    return absl::PermissionDeniedError(folder + " is not a folder of this user alone");
-  return folder;
-}
-
 std::string VolumeNotePath(const std::string& folder, const Config& config) {
-  Sha256 hash;
-  hash.Update(AbsoluteDir(config.data_dir) + config.name);  // Members in sandboxes of one host may have the same path.
-  return absl::StrCat(folder, "/", absl::BytesToHexString(hash.Finish().substr(0, 8)), kVolumeNoteExtension);
+  return absl::StrCat(folder, "/", CacheNameOf(config), kVolumeNoteExtension);
 }
 
 std::vector<std::filesystem::path> ListVolumeNotes(const std::string& folder) {
@@ -70,7 +49,7 @@ void RemoveOldestVolumeNotes(const std::string& folder) {
 }
 
 absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
-  KEEL_ASSIGN_OR_RETURN(const std::string folder, VolumeNoteFolder(/*creates=*/true));
+  KEEL_ASSIGN_OR_RETURN(const std::string folder, CacheFolder(/*creates=*/true));
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
@@ -127,7 +106,7 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
 
 std::vector<VolumeNote> ReadAllVolumeNotes() {
   std::vector<VolumeNote> notes;
-  for (const std::filesystem::path& path : ListVolumeNotes(VolumeNoteFolder(/*creates=*/false).value_or(""))) {
+  for (const std::filesystem::path& path : ListVolumeNotes(CacheFolder(/*creates=*/false).value_or(""))) {
     if (std::optional<VolumeNote> note = ReadVolumeNoteAt(path); note.has_value()) notes.push_back(*std::move(note));
   }
   return notes;
@@ -168,7 +147,7 @@ std::set<std::string> MembersThatMayHaveData(const VolumeNote& note) {
 }  // namespace
 
 std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
-  const absl::StatusOr<std::string> folder = VolumeNoteFolder(/*creates=*/false);
+  const absl::StatusOr<std::string> folder = CacheFolder(/*creates=*/false);
   return folder.ok() ? ReadVolumeNoteAt(VolumeNotePath(*folder, config)) : std::nullopt;
 }
 

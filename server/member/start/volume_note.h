@@ -3,8 +3,8 @@
 // A member notes outside its data directory on which volumes it has run, and how far. Without the note, a volume that
 // is not mounted would look like a first start or a lost log, and an old copy on another one like the member's data.
 //
-// The note is a text file in $CACHE_DIRECTORY, which systemd provides, or else in /var/tmp/keel-UID. Its first line has
-// the numbers and the data directory of a VolumeNote, the next three have a VolumePlace each, and the others a member.
+// The note is a text file in the CacheFolder(). Its first line has the numbers and the data directory of a VolumeNote,
+// the next three have a VolumePlace each, and the others a member.
 
 #include <array>
 #include <map>

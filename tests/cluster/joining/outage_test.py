@@ -467,24 +467,3 @@ class IdentityTest(OutageCase):
             self.assertEqual(copy.do("del", "kept"), "1\n")
         self.assertTrue(all(map(self.has, members)))
         self.assertNotIn("rejected connection", members[1].log())
-
-    def test_a_drill_refuses_the_original_directory(self):
-        (a,) = self.launch(*self.static(1))
-        self.put(a)
-        a.stop()
-        drill = Server(self, "--drill", f"--data-dir={a.name}")
-        self.assertFalse(drill.start(env={"CACHE_DIRECTORY": os.path.abspath("other notes")}))
-        self.assertIn("the member itself has run on", drill.log())
-        drill.set(f"--data-dir={drill.name}")
-        for link in os.link, os.symlink:
-            shutil.copytree(os.path.abspath(a.name), drill.name, copy_function=link)
-            self.refuses(drill, "is a link")
-            lose(drill)
-        shutil.copytree(a.name, drill.name, ignore=shutil.ignore_patterns("gen-1"))
-        os.symlink(os.path.abspath(f"{a.name}/state/gen-1"), f"{drill.name}/state/gen-1")
-        self.refuses(drill, "gen-1 is a link")
-        lose(drill)
-        for _ in range(2):
-            shutil.copytree(a.name, drill.name)
-            lose(*self.launch(drill))
-        self.assertTrue(self.has(*self.launch(a)))

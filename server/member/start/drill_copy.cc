@@ -1,0 +1,144 @@
+#include "server/member/start/drill_copy.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+#include <vector>
+#include "absl/strings/str_cat.h"
+#include "base/log.h"
+#include "base/small_file.h"
+#include "base/status_macros.h"
+#include "server/member/joining/join_file.h"
+#include "server/member/joining/shorthands.h"
+#include "server/member/start/cache_folder.h"
+#include "server/member/start/mount_table.h"
+#include "storage/data_files.h"
+#include "storage/disk.h"
+#include "storage/log_claim.h"
+
+namespace keel::server {
+namespace {
+
+constexpr char kDrillPrefix[] = "drill-";
+constexpr int kDrillDepthMax = 3;  // This is the depth of state/gen-N/FILE. The limit ends a loop of links.
+
+struct DrillFile {
+  std::filesystem::path from;
+  std::filesystem::path name;  // It is relative to the copy.
+  uint64_t bytes = 0;
+};
+
+bool IsNeededForDrill(const std::string& name) {
+  return name != "incoming" && name != "lost+found" && name != "RESERVE" && !name.starts_with("spare-") &&
+         !name.starts_with(storage::kSetAsidePrefix) && !name.starts_with(storage::kFormerDataPrefix);
+}
+
+// Follows links. A missing file is left out, so that the drill reports it as a member would.
+absl::Status AddDrillFiles(const std::filesystem::path& from, const std::filesystem::path& name, int depth,
+                           std::vector<DrillFile>* files) {
+  std::error_code error;
+  if (!is_directory(from, error)) {
+    const uint64_t bytes = file_size(from, error);
+    if (!error) files->push_back({from, name, bytes});
+    if (!error || error == std::errc::no_such_file_or_directory) return absl::OkStatus();
+    return storage::ErrnoStatus(error.value(), "--drill: read " + from.string());
+  }
+  if (depth == kDrillDepthMax) return absl::OkStatus();
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage::Disk::Real().List(from));
+  for (const std::string& inner : names) {
+    if (IsNeededForDrill(inner)) KEEL_RETURN_IF_ERROR(AddDrillFiles(from / inner, name / inner, depth + 1, files));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::vector<DrillFile>> ListDrillFiles(const std::filesystem::path& source) {
+  std::vector<DrillFile> files;
+  KEEL_RETURN_IF_ERROR(AddDrillFiles(source / kJoinFileName, kJoinFileName, 1, &files));
+  const bool is_former = source.filename().string().starts_with(storage::kFormerDataPrefix);
+  for (const auto& name : storage::kMemberFileNames) {
+    std::error_code ignored;
+    // A log or a state with a volume of its own has been set aside on that volume.
+    const bool is_elsewhere = is_former && !exists(source / name, ignored) && (name == "log" || name == "state");
+    KEEL_RETURN_IF_ERROR(
+        AddDrillFiles(is_elsewhere ? source.parent_path() / name / source.filename() : source / name, name, 1, &files));
+  }
+  return files;
+}
+
+absl::Status CheckIsAtRest(const std::string& source) {
+  if (storage::DataDir::IsInUse(source)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "--drill: a member runs on ", source, "; stop it until the drill has started, or name a snapshot of it"));
+  }
+  const absl::Status log = storage::LogClaim::Take(source + "/log", 0).status();
+  if (!absl::IsFailedPrecondition(log)) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat("--drill: ", log.message(), ", which `cp -aL` makes"));
+}
+
+absl::Status CopyDrillFiles(const std::vector<DrillFile>& files, const std::filesystem::path& target) {
+  uint64_t bytes = 0;
+  for (const DrillFile& file : files) bytes += file.bytes;
+  // The folder may share its disk with the original, which must not run out of space.
+  if (const uint64_t free = storage::Disk::Real().FreeBytes(target.parent_path()); free / 2 < bytes) {
+    return absl::ResourceExhaustedError(absl::StrCat("--drill needs twice the ", bytes, " bytes of its copy, but ",
+                                                     target.parent_path().parent_path().string(), " has ", free,
+                                                     " free; set CACHE_DIRECTORY to a folder on a larger disk"));
+  }
+  for (const DrillFile& file : files) {
+    const std::filesystem::path to = target / file.name;
+    KEEL_RETURN_IF_ERROR(storage::CreateDirs(to.parent_path()));
+    std::error_code error;
+    if (copy_file(file.from, to, error)) permissions(to, std::filesystem::perms(0600), error);
+    if (error) return storage::ErrnoStatus(error.value(), absl::StrCat("--drill: copy ", file.from.string()));
+  }
+  return absl::OkStatus();
+}
+
+void RemoveAbandonedDrills(const std::string& cache) {
+  for (const std::string& name : storage::Disk::Real().List(cache).value_or(std::vector<std::string>())) {
+    const std::string folder = absl::StrCat(cache, "/", name);
+    std::error_code ignored;
+    // A drill takes the lock before it makes `data`.
+    if (name.starts_with(kDrillPrefix) && std::filesystem::exists(folder + "/data", ignored) &&
+        !storage::DataDir::IsInUse(folder))
+      std::filesystem::remove_all(folder, ignored);
+  }
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
+  KEEL_RETURN_IF_ERROR(ExpandShorthands(&config));
+  KEEL_RETURN_IF_ERROR(config.Validate());
+  const std::string source = std::filesystem::path(AbsoluteDir(config.data_dir)).parent_path();
+  const auto read_starts = [&source] { return ReadSmallFile(source + "/" + storage::kIdentityName).value_or(""); };
+  const std::string starts = read_starts();
+  KEEL_RETURN_IF_ERROR(CheckIsAtRest(source));
+  KEEL_ASSIGN_OR_RETURN(const std::vector<DrillFile> files, ListDrillFiles(source));
+  if (files.empty())
+    return absl::FailedPreconditionError(absl::StrCat("data directory ", source, " holds no member for --drill"));
+
+  const absl::StatusOr<std::string> cache = CacheFolder(/*creates=*/true);
+  if (!cache.ok()) {
+    return absl::FailedPreconditionError(absl::StrCat("--drill has no place for its copy: ", cache.status().message(),
+                                                      "; set CACHE_DIRECTORY to a folder that it may write in"));
+  }
+  RemoveAbandonedDrills(*cache);
+  KEEL_ASSIGN_OR_RETURN(auto folder,
+                        storage::DataDir::Open(absl::StrCat(*cache, "/", kDrillPrefix, CacheNameOf(config))));
+  std::unique_ptr<DrillCopy> copy(new DrillCopy(std::move(folder)));
+  KEEL_RETURN_IF_ERROR(CopyDrillFiles(files, copy->data_dir()));
+  KEEL_RETURN_IF_ERROR(CheckIsAtRest(source));
+  if (read_starts() != starts)
+    return absl::AbortedError(absl::StrCat("--drill: a member has run on ", source, " during the copy; try again"));
+  KEEL_LOG_WARN("this is a drill: it serves a temporary copy of the data, and its writes end with the process",
+                {{"source", source}, {"copy", copy->data_dir()}});
+  return copy;
+}
+
+DrillCopy::~DrillCopy() {
+  std::error_code ignored;
+  std::filesystem::remove_all(folder_->path(), ignored);
+}
+
+}  // namespace keel::server

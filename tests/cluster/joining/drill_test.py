@@ -1,0 +1,72 @@
+"""A drill changes no file of the directory that it is given (docs/outage.md)."""
+
+import glob
+import os
+import pathlib
+import re
+import shutil
+
+from harness import KEELCTL, Server, must
+from outage_test import OutageCase, kill, spoil_log
+
+
+def contents(*folders):
+    return {path: path.read_bytes() for folder in folders for path in pathlib.Path(folder).rglob("*") if path.is_file()}
+
+
+class DrillTest(OutageCase):
+    def drill(self, folder, *flags):
+        """Returns a drill that has been launched. It keeps its copy in the folder `cache`."""
+        drill = Server(self, "--drill", f"--data-dir={folder}", *flags)
+        drill.launch(env={"CACHE_DIRECTORY": os.path.abspath("cache")})
+        return drill
+
+    def refusal(self, folder, *flags):
+        drill = self.drill(folder, *flags)
+        self.assertEqual(drill.process.wait(120), 1)
+        return drill.log().splitlines()[-1]
+
+    def test_no_directory_is_changed_whoever_has_run_on_it(self):
+        a, _, _ = self.launch(*self.static(3, "--wal-dir={name}.wal"))
+        self.put(a)
+        a.do("snapshot", "save", "backup")
+        must(KEELCTL, "snapshot", "restore", "backup", "--data-dir=restored")
+        self.assertIn("a member runs on", self.refusal(a.name))
+        a.stop()
+        self.assertIn("the peer URL is that of an original", self.refusal(a.name, f"--initial-advertise-peer-urls={a.peer_url}"))
+        self.assertIn("the client URL is that of an original", self.refusal(a.name, f"--advertise-client-urls={a.url}"))
+        self.assertIn("holds no member", self.refusal("mistyped"))
+        self.assertFalse(os.path.exists("mistyped"))
+        shutil.copytree(a.name, "linked", copy_function=os.link)
+        shutil.copytree(a.name, "without-join", symlinks=True, ignore=shutil.ignore_patterns("JOIN"))
+        os.rename(a.name, "renamed")
+        for folder in "renamed", "linked", "without-join", "restored":
+            before = contents(folder, f"{a.name}.wal")
+            drill = self.drill(folder).await_ready()
+            self.assertEqual(drill.do("del", "kept"), "1\n")
+            drill.stop()
+            self.assertTrue(contents(folder, f"{a.name}.wal") == before, folder)
+            self.assertEqual(os.listdir("cache"), [])
+        os.rename("renamed", a.name)
+        self.assertTrue(self.has(*self.launch(a)))
+
+    def test_a_damaged_copy_takes_its_token_and_a_killed_drill_is_cleaned_up(self):
+        (a,) = self.launch(*self.static(1))
+        self.put(a)
+        self.put(a, "LAST")
+        kill(a)
+        kill(self.drill(a.name).await_ready())
+        self.assertEqual(len(os.listdir("cache")), 1)
+        spoil_log(a, b"LAST")
+        name = "--name=drill", "--initial-cluster="
+        token = re.search(r"--accept-data-loss=[\w-]+", self.refusal(a.name, *name))[0]
+        self.assertEqual(os.listdir("cache"), [])
+        self.assertTrue(self.has(self.drill(a.name, *name, token)))
+
+    def test_former_data_is_read_with_the_log_on_its_own_volume(self):
+        a, _, c = self.launch(*self.members(3, "--wal-dir={name}.wal"))
+        self.put(c)
+        a.do("member", "remove", f"{int(c.call('maintenance/status')['header']['member_id']):x}")
+        self.wait(lambda: "set the former member's data aside" in c.log())
+        (former,) = glob.glob(f"{c.name}/former-*")
+        self.assertTrue(self.has(self.drill(former).await_ready()))
