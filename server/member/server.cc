@@ -617,6 +617,12 @@ class ServerImpl final : public Server {
                                    .removed = [this] { Removed(); },
                                    .failed = [this](absl::Status status) { End(std::move(status)); }});
     StopLater(founding_);
+    metrics_->AddInfo("keel_founding_waiting_info",
+                      "1 while this member awaits a founding or its admission, for the cause in the label reason.",
+                      [this] {
+                        const std::string reason = founding_->waits_for();
+                        return reason.empty() ? Metrics::Labels() : Metrics::Labels{{"reason", reason}};
+                      });
     return absl::OkStatus();
   }
 

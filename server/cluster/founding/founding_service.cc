@@ -50,6 +50,11 @@ class FoundingServiceImpl final : public FoundingService {
     rounds_.Stop();
   }
 
+  std::string waits_for() override {
+    absl::MutexLock lock(&mu_);
+    return file_.record().admitted() ? "" : waits_for_;
+  }
+
  private:
   // Answers a peer's request. Syncing the Paxos state blocks the peer port's thread, which is acceptable because that
   // thread is nearly idle until this member is admitted.
@@ -134,11 +139,13 @@ class FoundingServiceImpl final : public FoundingService {
   }
 
   void LogWaiting(const std::vector<founding::Response>& responses) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
+    const std::string silent = NamesMissingFrom(responses);
+    waits_for_ = founder_->waits_for() + (silent.empty() ? "" : "; no answer from " + silent);
     const absl::Time now = Clock::Real().Now();
     if (now < logged_at_ + log_interval_) return;
     logged_at_ = now;
     log_interval_ = std::min(2 * log_interval_, absl::Minutes(1));
-    KEEL_LOG_WARN("no leader yet", {{"reason", founder_->waits_for()}, {"silent", NamesMissingFrom(responses)}});
+    KEEL_LOG_WARN("no leader yet", {{"reason", founder_->waits_for()}, {"silent", silent}});
   }
 
   void LogAdmission() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
@@ -170,6 +177,7 @@ class FoundingServiceImpl final : public FoundingService {
   std::map<uint64_t, std::vector<Url>> callers_ ABSL_GUARDED_BY(mu_);
   const raft::Node* node_ ABSL_GUARDED_BY(mu_) = nullptr;
   FoundingPeers* peers_ ABSL_GUARDED_BY(mu_) = nullptr;  // Set during Run().
+  std::string waits_for_ ABSL_GUARDED_BY(mu_);
   absl::Time logged_at_ ABSL_GUARDED_BY(mu_) = Clock::Real().Now();
   absl::Duration log_interval_ ABSL_GUARDED_BY(mu_) = absl::Seconds(3);
   bool is_woken_ ABSL_GUARDED_BY(mu_) = false;

@@ -52,6 +52,9 @@ class FoundingService {
   virtual void Start(const raft::Node* node, Events events) = 0;
   // Idempotent; blocks until the thread has ended.
   virtual void Stop() = 0;
+
+  // Says why the directory is not admitted yet, and who is silent. It is empty before the first survey too.
+  virtual std::string waits_for() = 0;
 };
 
 }  // namespace keel::server

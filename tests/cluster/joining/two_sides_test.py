@@ -139,6 +139,7 @@ class TwoSidesTest(OutageCase):
         b.set("--form-empty")
         b.launch()
         self.says(b, "a founding needs 3")
+        self.advice(f"founding .*a founding needs 3; no answer from {c.name}", a, b)
         c.launch()
         self.recover(c)
         self.assertTrue(self.has(c))

@@ -66,6 +66,7 @@ class Examination {
     if (!findings_.empty()) return std::move(findings_);
     Members();
     Damage();
+    for (Finding& finding : ExamineFounding(facts_)) findings_.push_back(std::move(finding));
     for (Finding& finding : ExamineRecovery(facts_)) findings_.push_back(std::move(finding));
     // Advice about a quorum is dangerous where the voters are not known.
     const bool is_seen = std::any_of(facts_.members.begin(), facts_.members.end(), [](const MemberFacts& member) {

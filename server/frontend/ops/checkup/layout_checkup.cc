@@ -58,6 +58,22 @@ void ExamineZones(const std::vector<const MemberFacts*>& voters, std::vector<Fin
 
 std::string WhyWaiting(const MemberFacts& member) { return InfoOf(member, "keel_member_waiting_info")["reason"]; }
 
+std::vector<Finding> ExamineFounding(const ClusterFacts& facts) {
+  std::vector<Finding> findings;
+  for (const auto* const list : {&facts.members, &facts.other_endpoints}) {
+    for (const MemberFacts& member : *list) {
+      const std::string reason = InfoOf(member, "keel_founding_waiting_info")["reason"];
+      if (reason.empty()) continue;
+      findings.push_back(
+          {Severity::kProblem, "founding", absl::StrCat(Named(member), " takes no part yet: ", reason),
+           "start the absent members on the data that they have, because an emptied member begins no cluster "
+           "without them; if all data is gone for good, restore it or use --form-empty (docs/operations.md, "
+           "\"Founding\")"});
+    }
+  }
+  return findings;
+}
+
 std::string RefusedMemberOf(const ClusterFacts& facts) {
   for (const MemberFacts& member : facts.members) {
     if (std::string id = InfoOf(member, "keel_other_founding_info")["member"]; !id.empty()) return id;

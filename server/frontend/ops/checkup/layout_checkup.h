@@ -10,6 +10,9 @@ namespace keel {
 // Returns why the member waits before its start, or an empty string.
 std::string WhyWaiting(const MemberFacts& member);
 
+// Says why new or restored members await a founding, or their admission to one.
+std::vector<Finding> ExamineFounding(const ClusterFacts& facts);
+
 // Returns the ID in hex of a member that was refused for its data from another founding, or an empty string.
 std::string RefusedMemberOf(const ClusterFacts& facts);
 
