@@ -136,7 +136,10 @@ class StartRules {
                               "describe a new one; start with --initial-cluster-state=existing, or stop %s",
                               newest->cluster_id(), listed.id(), newest->name())};
     }
-    return flags_.expects_cluster ? Decision{kEnter} : Found();
+    if (flags_.expects_cluster) return {kEnter};
+    // The only initial member would found its cluster again without asking anybody.
+    const bool is_listed = std::ranges::count(newest->members(), flags_.member_id, &Standing::Member::id) > 0;
+    return is_meant && !is_listed ? Decision{kRetire} : Found();
   }
   Decision Found() const {
     const auto is_member = [this](const Standing& other) {

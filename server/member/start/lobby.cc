@@ -194,7 +194,8 @@ class Lobby {
         outcome_.emplace(absl::Status(decision.code, decision.reason));
         break;
       case kRetire:
-        outcome_.emplace(RemovedError(situation.own.member_id()));
+        outcome_.emplace(
+            RemovedError(situation.own.cluster_id() != 0 ? situation.own.member_id() : situation.flags.member_id));
         break;
       case kMarkCopy:
         KEEL_LOG_ERROR("marked the data directory as a copy", {{"reason", decision.reason}});

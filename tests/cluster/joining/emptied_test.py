@@ -4,7 +4,7 @@ import os
 import re
 import shutil
 
-from harness import KEELCTL, b64, run
+from harness import KEELCTL, b64, introduce, run
 from members import lose
 from outage_test import QUICK, OutageCase, kill
 
@@ -170,6 +170,20 @@ class FirstMemberTest(OutageCase):
         self.says(a, f"has served with {b.name}")
         lose(b)
         self.assertFalse(self.has(a))
+
+    def test_it_founds_no_second_cluster_after_its_removal(self):
+        (a,) = self.launch(*self.static(1))
+        flags = a.settings["initial-cluster"]
+        members = [a]
+        for new in self.static(2, "--initial-cluster-state=existing"):
+            self.wait(lambda: a.ctl("member", "add", new.name, f"--peer-urls={new.peer_url}").returncode == 0)
+            members = introduce([*members, new])
+            self.launch(new)
+        a.stop()
+        self.wait(lambda: members[1].ctl("member", "remove", a.name).returncode == 0)
+        lose(a)
+        a.set(f"--initial-cluster={flags}")
+        self.refuses(a, "permanently removed")
 
     def test_doctor_hears_a_new_member_whose_cluster_has_not_opened(self):
         a, b, c = members = self.members(3, *QUICK)
