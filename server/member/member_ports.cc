@@ -1,8 +1,18 @@
 #include "server/member/member_ports.h"
 
+#include "server/member/layer_list.h"
 #include "server/member/plain_text.h"
 
 namespace keel::server {
+
+std::vector<Url> ListenUrlsOf(const Config& config) {
+  std::vector<Url> all = config.listen_client_urls;
+  const auto add = [&all](const std::vector<Url>& urls) { all.insert(all.end(), urls.begin(), urls.end()); };
+  add(config.listen_metrics_urls);
+  add(config.listen_peer_urls);
+  for (const LayerPort& port : PortsOfLayers(config.layers)) add(port.urls);
+  return all;
+}
 
 HttpAccess HttpAccessOf(const Config& config, const std::vector<Url>& urls) {
   HttpAccess access{.origins = config.cors, .hosts = config.host_whitelist};

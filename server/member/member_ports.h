@@ -9,6 +9,9 @@
 
 namespace keel::server {
 
+// Returns the URLs of all ports: for clients, metrics, peers and layers.
+std::vector<Url> ListenUrlsOf(const Config& config);
+
 // Returns the rules of --cors and --host-whitelist. If no whitelist is set and all non-TLS `urls` are on loopback,
 // only local and advertised host names are accepted.
 HttpAccess HttpAccessOf(const Config& config, const std::vector<Url>& urls);

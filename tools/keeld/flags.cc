@@ -262,6 +262,14 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
   if (const std::string path = ConfigFilePath(given, environment); !path.empty()) {
     line.file = path;
     KEEL_RETURN_IF_ERROR(ApplyFile(path, &line));
+    // Without that flag, the process would be the real member.
+    const bool asks_for_drill = environment.contains(EnvironmentName("drill")) ||
+                                std::ranges::any_of(given, [](const Given& each) { return each.flag->name == "drill"; });
+    if (asks_for_drill && !line.config.drill) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "--drill would be ignored beside the configuration file ", path,
+          "; start the drill with flags alone, or with a file of its own that has `drill: true`"));
+    }
     for (const Given& setting : given) {
       if (line.action == CommandLine::Action::kCheck && setting.flag->name != "config-file")
         line.warnings.push_back(absl::StrCat("--", ToAbsl(setting.flag->name), " is ignored, because there is a file"));

@@ -164,13 +164,11 @@ class StartRules {
   // The original's peers and clients must not take the drill for it.
   Verdict Drill() const {
     if (!flags_.drills || now_.record.is_drill()) return std::nullopt;
-    const bool has_members_peer_url =
-        absl::c_any_of(own_.members(), [this](const Standing::Member& listed) { return IsAt(listed, own_); });
-    if (!has_members_peer_url && !now_.has_members_client_url)
-      return HasState(own_) && (now_.is_removed || own_.is_unlisted()) ? Verdict(Decision{kTakeSeat}) : std::nullopt;
-    return Decision{kRefuse,
-                    absl::StrCat("--drill needs its own address, but the ", has_members_peer_url ? "peer" : "client",
-                                 " URL is that of an original member; give it another --address")};
+    if (!now_.shared_address.empty()) {
+      return Decision{kRefuse, absl::StrCat("--drill needs ports of its own, but an original member has that of ",
+                                            now_.shared_address, "; choose other ports, as with --address")};
+    }
+    return HasState(own_) && (now_.is_removed || own_.is_unlisted()) ? Verdict(Decision{kTakeSeat}) : std::nullopt;
   }
 
   Verdict Copy() const {

@@ -42,11 +42,11 @@ struct Situation {
   bool is_archived = false;       // The directory is empty, and the archive has files of the cluster of the flags.
   std::set<std::string> former_peers = {};  // The directory is empty. These may have its data, and the flags omit them.
   bool has_no_peers = false;
-  bool has_members_client_url = false;  // A drill advertises a client URL that its state lists.
-  bool has_had_data = false;            // This process has seen a member in the directory.
-  bool has_served = false;              // The member runs, and has been up to date with a leader since its start.
-  double waited = 0;    // For how many election timeouts the member has been starting, or without a leader.
-  double rivalled = 0;  // For how many of them each survey has shown an ElderRival().
+  std::string shared_address;  // A URL of this drill whose port is that of an original member.
+  bool has_had_data = false;   // This process has seen a member in the directory.
+  bool has_served = false;     // The member runs, and has been up to date with a leader since its start.
+  double waited = 0;           // For how many election timeouts the member has been starting, or without a leader.
+  double rivalled = 0;         // For how many of them each survey has shown an ElderRival().
   StartFlags flags;
 };
 

@@ -110,6 +110,10 @@ void RemoveAbandonedDrills(const std::string& cache) {
 absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
   KEEL_RETURN_IF_ERROR(ExpandShorthands(&config));
   KEEL_RETURN_IF_ERROR(config.Validate());
+  if (std::error_code error; std::filesystem::file_size(config.audit_log, error) > 0 && !error) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("--drill needs a new --audit-log, because ", config.audit_log, " may be the original's"));
+  }
   const std::string source = std::filesystem::path(AbsoluteDir(config.data_dir)).parent_path();
   const auto read_starts = [&source] { return ReadSmallFile(source + "/" + storage::kIdentityName).value_or(""); };
   const std::string starts = read_starts();

@@ -13,8 +13,8 @@
 #include "server/cluster/membership/stored_membership.h"
 #include "server/member/first_start.h"
 #include "server/member/member_encryption.h"
+#include "server/member/member_ports.h"
 #include "server/member/repair/peers_file.h"
-#include "server/member/returning_member.h"
 #include "server/member/start/ancestry_keeper.h"
 #include "server/member/start/lost_identity.h"
 #include "server/member/start/mount_table.h"
@@ -64,11 +64,24 @@ absl::Status CheckIsEmpty(const Config& config) {
       " holds data but no file MEMBER that says whose; restore that file, or give this member an empty directory"));
 }
 
-bool ListsAnyClientUrl(const storage::StateStore& store, const std::vector<Url>& urls) {
-  const std::vector<std::string> texts = UrlTexts(urls);
-  return std::ranges::any_of(store.members(), [&texts](const storage::MemberRecord& member) {
-    return std::ranges::find_first_of(member.client_urls, texts) != member.client_urls.end();
-  });
+// Host names have too many spellings, so only ports and the paths of sockets are compared. `store` may be null.
+std::string FindSharedAddress(const Config& config, const joining::Record& record, const storage::StateStore* store) {
+  std::vector<Url> listed;
+  for (const storage::MemberRecord& member :
+       store != nullptr ? store->members() : std::vector<storage::MemberRecord>()) {
+    for (const auto* const texts : {&member.peer_urls, &member.client_urls})
+      std::ranges::move(UsableUrls(*texts), std::back_inserter(listed));
+  }
+  for (const std::vector<Url>& urls :
+       {ListenUrlsOf(config), config.initial_advertise_peer_urls, config.advertise_client_urls}) {
+    for (const Url& url : urls) {
+      const auto is_same = [&url](const Url& other) { return other.port == url.port && other.path == url.path; };
+      if (url.port == 0 && !url.is_unix()) continue;
+      if (std::ranges::any_of(listed, is_same) || std::ranges::count(record.ports(), url.port) > 0)
+        return url.ToString();
+    }
+  }
+  return "";
 }
 
 raft::EntryId PositionOf(const storage::StateStore& store) {
@@ -322,10 +335,10 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   Standing& own = found_.own;
   if (store != nullptr) {
     DescribeState(FactsOf(*store), &own);
-    found_.has_members_client_url = config_.drill && ListsAnyClientUrl(*store, config_.advertise_client_urls);
     found_.is_removed = std::ranges::binary_search(store->removed_members(), own.member_id());
     if (own.state() == Standing::SOUND) donor_.Offer(store, member_->data_dir->incoming_dir());
   }
+  if (config_.drill) found_.shared_address = FindSharedAddress(config_, join_file_->record(), store);
   KEEL_RETURN_IF_ERROR(Salvage());
   const bool is_salvaged = store != nullptr && !salvage_.log.entries.empty();
   const raft::Membership newest = is_salvaged ? NewestMembership(salvage_.log, *store) : NewestMembership(log, store);
@@ -499,6 +512,10 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
       ->Update([&](joining::Record& record) {
         record.set_started_at(now);
         RepeatIdentity(member_->identity, &record);
+        record.clear_ports();
+        for (const Url& url : ListenUrlsOf(config_)) {
+          if (url.port != 0) record.add_ports(url.port);
+        }
       })
       .IgnoreError();
   if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());

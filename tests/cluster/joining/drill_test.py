@@ -6,7 +6,7 @@ import pathlib
 import re
 import shutil
 
-from harness import KEELCTL, Server, must
+from harness import KEELCTL, Server, must, write
 from outage_test import OutageCase, kill, spoil_log
 
 
@@ -27,14 +27,25 @@ class DrillTest(OutageCase):
         return drill.log().splitlines()[-1]
 
     def test_no_directory_is_changed_whoever_has_run_on_it(self):
-        a, _, _ = self.launch(*self.static(3, "--wal-dir={name}.wal"))
+        a, _, _ = members = self.static(3, "--wal-dir={name}.wal")
+        consul = f"http://127.0.0.1:{self.port()}"
+        a.set(f"--listen-consul-urls={consul}")
+        self.launch(*members)
         self.put(a)
         a.do("snapshot", "save", "backup")
         must(KEELCTL, "snapshot", "restore", "backup", "--data-dir=restored")
         self.assertIn("a member runs on", self.refusal(a.name))
         a.stop()
-        self.assertIn("the peer URL is that of an original", self.refusal(a.name, f"--initial-advertise-peer-urls={a.peer_url}"))
-        self.assertIn("the client URL is that of an original", self.refusal(a.name, f"--advertise-client-urls={a.url}"))
+        for flag in (
+            f"--initial-advertise-peer-urls={a.peer_url}",
+            f"--advertise-client-urls={a.url}",
+            f"--listen-client-urls=http://localhost:{a.client}",
+            f"--listen-consul-urls={consul}",
+        ):
+            self.assertIn("an original member has that of", self.refusal(a.name, flag))
+        self.assertIn("needs a new --audit-log", self.refusal(a.name, f"--audit-log={a.name}.log"))
+        write("settings", "".join(f"{name}: {value}\n" for name, value in a.settings.items()))
+        self.assertIn("--drill would be ignored", self.refusal(a.name, "--config-file=settings"))
         self.assertIn("holds no member", self.refusal("mistyped"))
         self.assertFalse(os.path.exists("mistyped"))
         shutil.copytree(a.name, "linked", copy_function=os.link)
