@@ -93,7 +93,7 @@ class StartRules {
   }
   bool IsSound() const { return own_.state() == Standing::SOUND && own_.log() == Standing::SOUND; }
   bool IsForced() const {
-    const bool was_forced = (now_.record.was_forced() && !flags_.holds_force) || now_.was_forced_since;
+    const bool was_forced = (now_.record.was_forced() || now_.was_forced_since) && !flags_.holds_force;
     const bool is_spent = flags_.drills ? now_.record.is_drill() : was_forced;
     return (flags_.forces || flags_.drills) && own_.waits() && (!is_spent || HasUnfinishedRecovery(now_));
   }

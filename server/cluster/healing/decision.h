@@ -28,7 +28,7 @@ struct StartFlags {
   uint64_t cluster_id = 0;      // The ids that follow from --initial-cluster.
   uint64_t member_id = 0;
   bool forms_empty = false;  // --form-empty
-  bool holds_force = false;  // It is this start that has set Record.was_forced.
+  bool holds_force = false;  // It is this start that has noted --force-new-cluster as used.
 };
 
 struct Situation {

@@ -7,8 +7,8 @@
 
 namespace keel::server {
 
-// Notes in the file JOIN whether this start has the flag. Returns true if it has, and the last start had not. Returns
-// false and notes nothing if the directory is not a member's, is in use, or cannot be written.
+// Notes in the file JOIN and in the note of the volumes whether this start has the flag. Returns true if it has, the
+// last start had not, and one of the two was written. It notes nothing while another process uses the directory.
 bool ClaimForce(const Config& config);
 
 }  // namespace keel::server

@@ -372,7 +372,7 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
 
 void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   Standing& own = found_.own;
-  found_.was_forced_since = note.has_value() && note->directory_id == own.directory_id() && note->was_forced;
+  found_.was_forced_since = note.has_value() && note->was_forced;
   if (!note.has_value() || !CanVote(own) || !HasState(own) || !found_.damage.empty()) return;
   const uint64_t starts = member_->identity.starts;
   // Two copies may have had the same number of starts. The time of an earlier start shows only that JOIN is old.

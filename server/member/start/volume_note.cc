@@ -212,6 +212,13 @@ void NoteProgress(const Config& config, const storage::MemberIdentity& identity,
   WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
 }
 
+bool NoteForce(const Config& config) {
+  std::optional<VolumeNote> note = ReadVolumeNote(config);
+  if (!note.has_value()) return false;
+  note->was_forced = config.force_new_cluster;
+  return WriteVolumeNote(config, *note).ok();
+}
+
 std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found) {
   using joining::Standing;
   const bool is_same = found.own.directory_id() == note.directory_id;

@@ -45,6 +45,8 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config);
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
                  int64_t started_at);
 void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store);
+// Sets `was_forced` from the flags. Returns false if there is no note, or it cannot be written.
+bool NoteForce(const Config& config);
 
 // Returns the members that have served with this emptied one, may still have the data, and are not in
 // --initial-cluster. Returns none if a flag asks for a new cluster, and is not left over from the last run.

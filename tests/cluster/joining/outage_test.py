@@ -293,7 +293,13 @@ class ConsentTest(OutageCase):
             self.advice("the quorum is lost", a)
             self.refuses(c, "holds later writes")
 
-        for fail, key in (fail_at_a_port, "first"), (fail_beside_a_newer_log, "second"):
+        def fail_without_the_directory():
+            os.rename(c.name, "late")
+            self.refuses(c, "holds no member")
+            os.rename("late", c.name)
+            self.put(a, "third")
+
+        for fail, key in (fail_at_a_port, "first"), (fail_beside_a_newer_log, "second"), (fail_without_the_directory, "third"):
             c.stop()
             c.set("--force-new-cluster")
             fail()
