@@ -158,8 +158,9 @@ void Applicant::PlanJoin(const Survey& survey, absl::Time now) {
 // REQUIRES: all who answered are empty.
 std::string Applicant::WhyNotForm(const Survey& survey) const {
   if (record_.has_left()) {
-    return "this member has left a cluster, and founds no other; start that cluster's members, or give this one an "
-           "empty data directory if they are gone for good";
+    return "this member has left a cluster, and founds no other; start that cluster's members. If they are gone for "
+           "good, its folder former-* may be the last copy of the data: save a snapshot from a --drill of it, move the "
+           "data directories away, and restore the newest (docs/outage.md, step 4)";
   }
   if (options_.expects_cluster) {
     return "no member with data answers, and --initial-cluster-state=existing forbids a new cluster; mount the "

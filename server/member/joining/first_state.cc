@@ -60,6 +60,27 @@ absl::StatusOr<int64_t> ArchivedRevision(const Config& config, const Survey& oth
                    furthest->name(), " with another --archive-dir to give them up"));
 }
 
+absl::Time BeginOfHistory(const archive::History& history) {
+  absl::Time begin = absl::InfiniteFuture();
+  for (const archive::ArchiveFile& file : history.files) {
+    if (file.is_usable()) begin = std::min(begin, file.header.first.time);
+  }
+  return begin;
+}
+
+// A cluster that began while an older one still wrote is not its successor. It may be a rehearsal with the same flags.
+absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catalog& catalog) {
+  const absl::Time begin = BeginOfHistory(last);
+  for (const archive::History& other : catalog.histories) {
+    if (BeginOfHistory(other) >= begin || LastMomentOf(other).time <= begin) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the clusters ", absl::Hex(other.id), " and ", absl::Hex(last.id),
+        " have written into the archive at the same time; choose one with `keelctl archive status`, restore one member "
+        "with `keelctl restore --history`, and let the others join it"));
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
   std::error_code error;
   const bool is_bucket = archive::Location(options.file).is_bucket();
@@ -69,6 +90,7 @@ absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
   ArchiveRestoreOptions newest{.archive_dir = options.file, .member = options};
   if (!catalog.histories.empty()) newest.selection.history = absl::StrCat(absl::Hex(LastInUse(catalog).id));
   if (catalog.histories.size() > 1) {
+    KEEL_RETURN_IF_ERROR(CheckIsSuccessor(LastInUse(catalog), catalog));
     KEEL_LOG_WARN(
         "the archive holds several clusters, which `keelctl archive status` lists; taking the one that wrote last",
         {{"history", newest.selection.history}});
@@ -124,6 +146,11 @@ absl::Status PrepareFirstState(const Config& config, const Survey& others, std::
     KEEL_LOG_WARN(*gone_back +
                   "; to keep those, restore them with `keelctl restore --history`, because this cluster now writes "
                   "last (docs/outage.md, step 4)");
+  } else if (const int64_t served = ReadVolumeNote(config).value_or(VolumeNote()).restored_revision;
+             restored->revision < served) {
+    *gone_back = absl::StrCat("--restore-from has loaded revision ", restored->revision, ", but ", config.name,
+                              " had served revision ", served, " since an earlier restore or recovery");
+    KEEL_LOG_WARN(*gone_back + "; if the flag is left over, stop the members and bring their directories back");
   }
   return absl::OkStatus();
 }

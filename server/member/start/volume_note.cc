@@ -167,10 +167,10 @@ bool MayFormEmpty(const Config& config) {
 void WarnOfSpentConsent(const Config& config) {
   if (ConsentOf(config) == 0 || storage::DataDir::HasIdentity(config.data_dir).value_or(true)) return;
   if (config.form_empty ? MayFormEmpty(config) : FormerPeers(config).empty()) return;
-  KEEL_LOG_WARN(
-      absl::StrCat(config.form_empty ? "--form-empty" : "--restore-from",
-                   " overrules nothing, because the last run had it too; to renew it, remove the note and restart"),
-      {{"note", ReadVolumeNote(config).value_or(VolumeNote()).path}});
+  KEEL_LOG_WARN(absl::StrCat(config.form_empty ? "--form-empty" : "--restore-from",
+                             config.form_empty ? " is ignored" : " passes over no absent member",
+                             ", because the last run had it too; to renew it, remove the note and restart"),
+                {{"note", ReadVolumeNote(config).value_or(VolumeNote()).path}});
 }
 
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,

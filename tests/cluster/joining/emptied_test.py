@@ -120,6 +120,31 @@ class ArchivesTest(OutageCase):
         restart(a, "--restore-from=newer")
         self.assertTrue(self.has(b))
 
+    def test_a_rehearsal_that_shares_the_archive_is_not_restored(self):
+        real, rehearsal = (self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1)[0] for _ in range(2))
+        rehearsal.set("--form-empty")
+        self.archive(*self.launch(real), "early")
+        self.launch(rehearsal)
+        self.wait(lambda: len({name.split("-")[1] for name in os.listdir("archive") if name.endswith(".base")}) == 2)
+        self.archive(real)
+        lose(real)
+        self.put(rehearsal)
+        self.put(rehearsal)
+        self.archive(rehearsal)
+        restart(real, "--restore-from=archive")
+        self.says(real, "have written into the archive at the same time")
+
+    def test_doctor_says_that_a_leftover_flag_has_restored_the_same_backup_again(self):
+        (a,) = self.launch(*self.members(1, size=1))
+        a.do("snapshot", "save", "backup")
+        a.set("--restore-from=backup")
+        for _ in range(2):
+            self.assertNotIn("had served revision", a.log())
+            a.stop()
+            lose(a)
+            self.put(*self.launch(a))
+        self.advice("gone back .* had served revision", a)
+
     def test_a_leftover_consent_and_another_cluster_id_found_nothing(self):
         a, b, _ = members = self.static(3, "--form-empty")
         a.set("--archive-dir=archive", "--archive-interval=100ms")
