@@ -11,6 +11,7 @@
 #include "base/crc32c.h"
 #include "server/cluster/founding/founder.h"
 #include "server/cluster/healing/rivals.h"
+#include "server/cluster/healing/way_out.h"
 #include "server/cluster/peer/ancestry.h"
 #include "storage/data_dir.h"
 
@@ -21,6 +22,7 @@ using joining::Standing;
 
 // A new member gives its id up if its directory is not admitted within this many election timeouts.
 constexpr double kTimeoutsForAdmission = 20;
+constexpr double kTimeoutsForArchive = 30;
 
 // Returns true if a start has begun a recovery, and has ended before the new founding was drawn.
 bool HasUnfinishedRecovery(const Situation& now) {
@@ -45,10 +47,10 @@ class StartRules {
   Decision Apply() const {
     if (own_.state() == Standing::UNREADABLE) return {kWait, TroubleOf(own_) + "; its log names the cause"};
     if (own_.cluster_id() == 0) return Empty();
-    for (const auto rule :
-         {&StartRules::Drill, &StartRules::Copy, &StartRules::Foreign, &StartRules::Rivalled, &StartRules::Led,
-          &StartRules::Forked, &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated,
-          &StartRules::Repair, &StartRules::LeftBehind, &StartRules::Consent, &StartRules::Damaged}) {
+    for (const auto rule : {&StartRules::Drill, &StartRules::Copy, &StartRules::Foreign, &StartRules::Rivalled,
+                            &StartRules::Led, &StartRules::Forked, &StartRules::Removed, &StartRules::Superseded,
+                            &StartRules::Outdated, &StartRules::Repair, &StartRules::LeftBehind, &StartRules::Borrowing,
+                            &StartRules::Consent, &StartRules::Damaged}) {
       if (std::optional<Decision> decision = (this->*rule)(); decision.has_value()) return *std::move(decision);
     }
     if (own_.is_set_back()) return RunOlderCopy();
@@ -472,6 +474,14 @@ class StartRules {
     return decision;
   }
 
+  // Without peers nothing else keeps the member waiting until its archive has answered.
+  Verdict Borrowing() const {
+    if (!now_.has_no_peers || MayRun() || !own_.awaits_archive() || !HasState(own_) || own_.log() == Standing::SOUND ||
+        now_.waited >= kTimeoutsForArchive)
+      return std::nullopt;
+    return Decision{kWait, TroubleOf(own_) + "; it is looking for the entries in its archive"};
+  }
+
   Verdict Consent() const {
     const bool accepts = Accepts(own_.loss_token());
     if (!accepts && !AsksToRecover()) return std::nullopt;
@@ -503,10 +513,12 @@ class StartRules {
   }
   Decision Lost(const char* advice) const {
     std::string reason = absl::StrCat(now_.damage, ". ", advice);
+    if (own_.archived_index() > 0) absl::StrAppend(&reason, ". The archive reaches entry ", own_.archived_index());
+    if (own_.log() == Standing::SOUND && own_.state() != Standing::SOUND)
+      absl::StrAppend(&reason, ". ", HowToUseLog(own_));
     if (!own_.loss_token().empty() && IsOutage()) {
-      absl::StrAppend(&reason,
-                      ". To go on with what is left, at the risk of losing acknowledged writes, start this member once "
-                      "with --accept-data-loss=",
+      absl::StrAppend(&reason, ". To go on with what is left up to entry ", own_.last_index(),
+                      ", at the risk of losing acknowledged writes, start this member once with --accept-data-loss=",
                       own_.loss_token(), " (docs/outage.md)");
     }
     return {.step = kRefuse, .reason = reason, .code = absl::StatusCode::kDataLoss};

@@ -63,6 +63,10 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   if (!absent.empty())
     absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "),
                     " may have had more, also in an archive that no answering member sees");
+  for (const joining::Standing* const member : fellows.all()) {
+    if (member->log() != joining::Standing::SOUND && member->synced_index() == 0)
+      absl::StrAppend(&loss, "; the lost log of ", member->name(), " may have had more");
+  }
   if (reach(furthest) > index && absent.size() + furthest->unlisted_peers() > fellows.all().size()) {
     loss +=
         "; the absent members, with any that the lost entries have added, may be a majority and serve as a second "
@@ -186,6 +190,24 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   way->token.clear();
 }
 
+// Returns the member without a sound state whose log is newer than any sound member's log or archive, or null.
+const joining::Standing* BetterLogWithoutState(const Fellows& fellows) {
+  const joining::Standing* holder = nullptr;
+  // Of logs with the same end, the longest one goes on from the oldest backup.
+  const auto rank = [](const joining::Standing* each) { return std::pair(LogEnd(*each), ~each->log_start()); };
+  for (const joining::Standing* const each : fellows.all()) {
+    if (each->log() != joining::Standing::SOUND || each->is_outside() || each->is_outdated()) continue;
+    if (holder == nullptr || rank(each) > rank(holder)) holder = each;
+  }
+  if (holder == nullptr || holder->state() == joining::Standing::SOUND) return nullptr;
+  const bool is_matched = fellows.Newest([holder](const joining::Standing& each) {
+    return each.state() == joining::Standing::SOUND && HasToken(each) && LogEnd(each) >= LogEnd(*holder);
+  }) != nullptr;
+  const uint64_t archived =
+      std::ranges::max(fellows.Archivists(), {}, &joining::Standing::archived_index)->archived_index();
+  return is_matched || archived >= holder->last_index() ? nullptr : holder;
+}
+
 std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
   const Fellows fellows(own, survey);
   std::set<std::string> names;
@@ -219,15 +241,27 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
         "see in the members' logs whether they reach each other both ways, and whether their disks take writes";
   } else if (const joining::Standing* const unsettled = fellows.Unsettled(); unsettled != nullptr) {
     way.member = *unsettled;
-    way.advice =
-        absl::StrCat(HowToSettle(*unsettled), ", which loses nothing. If that is impossible, stop that member");
+    way.advice = absl::StrCat(
+        HowToSettle(*unsettled),
+        ", which loses nothing. If that is impossible, stop that member; the next step then passes over the writes "
+        "that only it holds, unless you restore with its log (--with-log)");
   } else {
     WeighLosses(fellows, survey, token_file, &way);
+    if (const joining::Standing* const holder = BetterLogWithoutState(fellows); holder != nullptr)
+      absl::StrAppend(&way.advice, ". But the log of ", holder->name(), " is sound, and a restore can lose less. ",
+                      HowToUseLog(*holder));
   }
   return way;
 }
 
 }  // namespace
+
+std::string HowToUseLog(const joining::Standing& member) {
+  const std::string command = absl::StrCat("A restore with --with-log and the data directory of ", member.name(),
+                                           " keeps the writes up to entry ", member.last_index());
+  if (member.log_start() <= 1) return absl::StrCat(command, ", also without a backup ", kRestoreSection);
+  return absl::StrCat(command, ", if the backup or archive reaches entry ", member.log_start(), " ", kRestoreSection);
+}
 
 std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
   const bool is_overtaken = std::ranges::any_of(survey.answers, [&](const joining::Standing& other) {

@@ -26,6 +26,9 @@ struct WayOut {
   std::string advice;
 };
 
+// Says how a restore keeps the entries of a member that has a sound log, but no sound state.
+std::string HowToUseLog(const joining::Standing& member);
+
 // Returns nullopt if a member has a leader, or if `own` has no say. `token_file` is the value of --recover-file.
 std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file);
 

@@ -60,16 +60,26 @@ class Replayer {
       if (has_ended_) break;
       const absl::StatusOr<archive::Piece> piece = reader.Next();
       KEEL_RETURN_IF_ERROR(InArchiveFile(header, piece.ok() ? ReplayPiece(*piece) : piece.status()));
-      // Finishes pending compactions, or the state would keep all the history that the cluster compacted.
-      while (store_.HasToCompact()) KEEL_RETURN_IF_ERROR(store_.CompactStep(kReplayCompactionStep).status());
+      KEEL_RETURN_IF_ERROR(FinishCompactions());
       if (options_.progress) options_.progress(applied() - first, plan_.last_index - first);
     }
     replayed_.reached.position = archive::PositionOf(store_);
     return replayed_;
   }
 
+  absl::Status Run(std::span<const raft::Entry> entries) {
+    KEEL_RETURN_IF_ERROR(ApplyAll(entries));
+    return FinishCompactions();
+  }
+
  private:
   uint64_t applied() const { return store_.applied().index; }
+
+  // Otherwise the state would keep all the history that the cluster compacted.
+  absl::Status FinishCompactions() {
+    while (store_.HasToCompact()) KEEL_RETURN_IF_ERROR(store_.CompactStep(kReplayCompactionStep).status());
+    return absl::OkStatus();
+  }
 
   bool PassesRevision(const archive::Moment& moment) const {
     return plan_.last_revision.has_value() && moment.position.revision > *plan_.last_revision;
@@ -222,6 +232,10 @@ absl::StatusOr<Replayed> ReplayArchive(const archive::Plan& plan, const ReplayOp
   KEEL_ASSIGN_OR_RETURN(Replayed replayed, Replayer(plan, options, store.get()).Run(*base));
   if (!options.checkpoint_dir.empty()) KEEL_RETURN_IF_ERROR(store->Checkpoint(options.checkpoint_dir).status());
   return replayed;
+}
+
+absl::Status ReplayEntries(std::span<const raft::Entry> entries, storage::StateStore* store) {
+  return Replayer({}, {.archive_dir = std::string()}, store).Run(entries);
 }
 
 }  // namespace keel::server

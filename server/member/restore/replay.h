@@ -4,12 +4,15 @@
 
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "raft/entry.h"
 #include "server/upkeep/archive/plan.h"
+#include "storage/state/state_store.h"
 
 namespace keel::server {
 
@@ -28,5 +31,8 @@ struct Replayed {
 // Replays `plan`. After the base and after each group of entries, compares the revision and the running hash with the
 // archived values. Returns kDataLoss if they differ or a file is damaged.
 absl::StatusOr<Replayed> ReplayArchive(const archive::Plan& plan, const ReplayOptions& options);
+
+// Applies `entries`, which follow the store's position, in the same way.
+absl::Status ReplayEntries(std::span<const raft::Entry> entries, storage::StateStore* store);
 
 }  // namespace keel::server

@@ -19,6 +19,7 @@
 #include "server/member/bootstrap.h"
 #include "server/member/joining/join_file.h"
 #include "server/member/restore/backup_input.h"
+#include "server/member/restore/member_log.h"
 #include "server/member/restore/unfinished_migration.h"
 #include "storage/data_dir.h"
 #include "storage/disk.h"
@@ -90,6 +91,7 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
   const std::string unpacked = absl::StrCat(dir.incoming_dir(), "/unpacked");
   KEEL_RETURN_IF_ERROR(unpack(unpacked));
   KEEL_RETURN_IF_ERROR(store->Install(unpacked));
+  if (!options.with_log.empty()) KEEL_RETURN_IF_ERROR(ReplayMemberLog(options, store.get(), restored));
   if (options.ends_migration) {
     KEEL_ASSIGN_OR_RETURN(restored->has_ended_migration, EndMigration(store.get()));
   }

@@ -3,8 +3,9 @@
 import glob
 import os
 import re
+import shutil
 
-from harness import b64, eventually, write
+from harness import KEELCTL, b64, eventually, run, write
 from outage_test import OutageCase, kill, spoil_log
 
 
@@ -71,6 +72,24 @@ class SalvageTest(OutageCase):
         a.launch()
         write("token", self.advice(r"write (loss-\w+-\d+-\S+) into", a)[1])
         write("token", self.advice(r"write (?!loss)(\S+) into", a)[1])
+        self.assertEqual((self.has(a, "EARLY"), self.has(a)), (True, True))
+
+    def test_a_single_member_borrows_from_its_archive(self):
+        (a,) = self.start(1, "--archive-dir=archive", "--archive-interval=100ms")
+        self.put(a, "EARLY")
+        self.wait(lambda: "to revision 2 " in run(KEELCTL, "archive", "status", "archive").text)
+        kill(a)
+        os.rename("archive", "behind")
+        shutil.copytree(f"{a.name}/state", "state")
+        self.put(*self.launch(a))
+        kill(a)
+        shutil.rmtree(f"{a.name}/state")
+        os.rename("state", f"{a.name}/state")
+        spoil_log(a, b"EARLY")
+        a.set("--archive-dir=behind")
+        self.refuses(a, "The archive reaches entry")
+        a.set(re.search(r"--accept-data-loss=[\w-]+", a.log())[0])
+        self.launch(a)
         self.assertEqual((self.has(a, "EARLY"), self.has(a)), (True, True))
 
     def test_a_state_stands_in_for_an_entry_that_cannot_be_lent(self):

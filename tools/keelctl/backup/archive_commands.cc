@@ -8,6 +8,7 @@
 #include "absl/time/clock.h"
 #include "base/log.h"
 #include "server/member/restore/archive_restore.h"
+#include "server/member/restore/member_log.h"
 #include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/retention.h"
 #include "tools/keelctl/backup/age_flags.h"
@@ -43,6 +44,11 @@ Outcome ResolveTarget(const ArchiveRestoreFlags& flags, server::ArchiveRestoreOp
   if (flags.to_time->count() + flags.to_revision->count() + flags.to_before_delete->count() > 1) {
     return Outcome::BadArguments("name only one of --to-time, --to-revision and --to-before-delete");
   }
+  if (!flags.cluster.with_log.empty() &&
+      flags.to_time->count() + flags.to_revision->count() + flags.to_before_delete->count() > 0) {
+    return Outcome::BadArguments("--with-log goes to the end of the log, so it takes no earlier moment");
+  }
+  if (flags.from.empty() && flags.cluster.with_log.empty()) return Outcome::BadArguments("--from is required");
   if (flags.is_prefix && flags.to_before_delete->count() == 0) {
     return Outcome::BadArguments("--prefix needs --to-before-delete; a restore always has all keys");
   }
@@ -88,6 +94,12 @@ Outcome RunArchiveRestore(Context& context, const ArchiveRestoreFlags& flags) {
   options.member.identity_files = flags.identity_files;
   // Logs only errors, because the replay would log old alarms and membership changes as if they happened now.
   if (!context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
+  if (flags.from.empty()) {
+    const auto restored =
+        server::RestoreState(options.member, std::bind_front(server::MakeInitialState, options.member));
+    if (restored.ok()) ReportRestored(context, options.member, *restored);
+    return Outcome::Of(restored.status());
+  }
   absl::StatusOr<server::RestoredFromArchive> restored;
   {
     ProgressBar bar(context.err.raw(), "replaying");
@@ -204,7 +216,7 @@ void AddArchiveCommands(CLI::App& app, Context& context, Outcome& outcome) {
   CLI::App* restore = AddCommand(app, "restore", "restore an archive into the data directory of a new cluster's member",
                                  Formats::kIgnored, context, outcome,
                                  [&context, restoring] { return RunArchiveRestore(context, *restoring); });
-  restore->add_option("--from", restoring->from, kArchiveHelp)->required();
+  restore->add_option("--from", restoring->from, absl::StrCat(kArchiveHelp, "; only --with-log can do without"));
   restoring->to_time = restore->add_option("--to-time", restoring->time, "the state at this time, with its zone");
   restoring->to_revision = restore->add_option("--to-revision", restoring->revision, "the state at this revision");
   restoring->to_before_delete =

@@ -22,6 +22,7 @@ struct NewClusterFlags {
   bool keep_leases = false;
   bool keep_migrating = false;
   server::KeySources encryption;
+  std::string with_log = {};
 
   // Adds the flags to `command`. This object must stay alive until they are parsed.
   void AddTo(CLI::App* command);

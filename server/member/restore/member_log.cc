@@ -1,0 +1,115 @@
+#include "server/member/restore/member_log.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <vector>
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "base/status_macros.h"
+#include "server/cluster/founding/founding_file.h"
+#include "server/cluster/healing/log_salvage.h"
+#include "server/cluster/membership/ids.h"
+#include "server/member/restore/replay.h"
+#include "storage/data_dir.h"
+#include "storage/encryption/data_file.h"
+#include "storage/log/segment.h"
+#include "storage/log_claim.h"
+
+namespace keel::server {
+namespace {
+
+absl::Status UnusableLog(const RestoreOptions& options, const std::string& why) {
+  return absl::FailedPreconditionError(absl::StrCat("--with-log=", options.with_log, " ", why));
+}
+
+// Without its key a segment would look damaged, and its entries would be left out.
+absl::Status CheckSegments(const RestoreOptions& options, const std::string& log_dir) {
+  KEEL_ASSIGN_OR_RETURN(std::vector<std::string> names, storage::Disk::Real().List(log_dir));
+  std::erase_if(names, [](const std::string& name) { return !storage::SequenceOfName(name).has_value(); });
+  if (names.empty()) return UnusableLog(options, "holds no log; name a member's data directory or --wal-dir");
+  for (const std::string& name : names) {
+    const std::string path = absl::StrCat(log_dir, "/", name);
+    KEEL_ASSIGN_OR_RETURN(const auto file, storage::Disk::Real().Open(path));
+    const std::string id = storage::KeyIdOf(path, storage::ReadHead(*file).value_or("")).value_or("");
+    if (!id.empty() && options.keys.Find(id) == nullptr)
+      return UnusableLog(options,
+                         absl::StrCat("is encrypted with the key ", id, "; give it with --encryption-key-file"));
+  }
+  return absl::OkStatus();
+}
+
+// Indexes and terms repeat in other clusters, but the ids of data directories do not.
+absl::StatusOr<std::unique_ptr<storage::LogClaim>> ClaimMembersLog(const RestoreOptions& options,
+                                                                   const std::string& log_dir,
+                                                                   const storage::StateStore& store) {
+  uint64_t owner = 0;
+  for (const storage::MemberRecord& member : store.members()) {
+    if (storage::LogClaim::IsMarked(log_dir, member.directory.id)) owner = member.directory.id;
+  }
+  auto claim = storage::LogClaim::Take(log_dir, owner);
+  if (absl::IsFailedPrecondition(claim.status())) return UnusableLog(options, "is in use; stop its member");
+  if (!absl::IsUnavailable(claim.status()) && store.bootstrapped()) return claim;
+  return UnusableLog(options,
+                     "is not the log of a member that the backup knows; name another member, or a later backup");
+}
+
+}  // namespace
+
+absl::Status MakeInitialState(const RestoreOptions& options, const std::string& dir) {
+  KEEL_ASSIGN_OR_RETURN(const auto identity, storage::DataDir::ReadIdentity(options.with_log));
+  KEEL_ASSIGN_OR_RETURN(const auto founding_id,
+                        FoundingFile::ReadId(&storage::Disk::Real(), options.with_log, nullptr, {}));
+  if (!identity.has_value() || !founding_id.has_value())
+    return UnusableLog(options, "is no member's data directory; a log alone needs a backup or --from");
+
+  // Apply looks at the members' records, so their ids must be those of the founding.
+  std::vector<uint64_t> ids = {identity->member_id};
+  if (ComputeClusterId(ids) != identity->cluster_id) {
+    ids.clear();
+    for (const InitialMember& member : options.initial_cluster)
+      ids.push_back(ComputeMemberId(member.peer_urls, options.initial_cluster_token));
+  }
+  if (ComputeClusterId(ids) != identity->cluster_id) {
+    return UnusableLog(options,
+                       "needs a backup or --from, or else the --initial-cluster and --initial-cluster-token of the "
+                       "cluster's first start; with --join, only the log of the member that has formed it is complete");
+  }
+  storage::Founding founding{.cluster_id = identity->cluster_id};
+  for (const uint64_t id : ids) founding.members.push_back({.id = id});
+
+  const std::string work = dir + "-initial";
+  const absl::Cleanup remove_work = [&work] {
+    std::error_code ignored;
+    std::filesystem::remove_all(work, ignored);
+  };
+  KEEL_ASSIGN_OR_RETURN(const auto store, storage::StateStore::Open({.dir = work}));
+  KEEL_RETURN_IF_ERROR(store->Bootstrap(founding));
+  if (!HaveSameOrigin(store->beginning(), *founding_id))
+    return UnusableLog(options, "needs a backup or --from, because its cluster has begun with restored data");
+  KEEL_RETURN_IF_ERROR(store->RecordFounding(*founding_id, {{identity->member_id, identity->directory_id}}));
+  return store->Checkpoint(dir).status();
+}
+
+absl::Status ReplayMemberLog(const RestoreOptions& options, storage::StateStore* store, Restored* restored) {
+  std::error_code ignored;
+  const std::string inner = options.with_log + "/log";
+  const std::string log_dir = std::filesystem::is_directory(inner, ignored) ? inner : options.with_log;
+  KEEL_RETURN_IF_ERROR(CheckSegments(options, log_dir));
+  KEEL_ASSIGN_OR_RETURN(const auto claim, ClaimMembersLog(options, log_dir, *store));
+  const storage::KeyScope key_scope(log_dir, options.keys);
+  const raft::EntryId applied{raft::Term(store->applied().term), raft::Index(store->applied().index)};
+  KEEL_ASSIGN_OR_RETURN(const auto runs, storage::ReadLogRuns(storage::Disk::Real(), log_dir, applied.index));
+  const LogSalvage salvage = SalvageLog(applied, runs, {}, {});
+  if (runs.empty())
+    return UnusableLog(options, absl::StrCat("has no entry after ", applied.index.value(), "; leave the flag out"));
+  if (salvage.log.entries.empty()) {
+    return UnusableLog(options, absl::StrCat("does not go on from entry ", applied.index.value(), " of term ",
+                                             applied.term.value(), ", but resumes after entry ",
+                                             salvage.resumes_after.value(), "; name a later backup of its cluster"));
+  }
+  restored->last_log_index = salvage.log.last().value();
+  restored->has_log_gap = salvage.resumes_after != raft::Index();
+  return ReplayEntries(salvage.log.entries, store);
+}
+
+}  // namespace keel::server

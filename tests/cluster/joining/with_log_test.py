@@ -1,0 +1,88 @@
+"""A restore keeps the writes of a log that has outlasted every state (docs/outage.md)."""
+
+import glob
+import os
+import shutil
+
+from harness import KEELCTL, b64, run, write
+from outage_test import QUICK, OutageCase, kill, spoil_log
+
+
+def lose_states(*members):
+    kill(*members)
+    for member in members:
+        shutil.rmtree(f"{member.name}/state")
+
+
+def restore(member, *words, log):
+    """Restores into NAME.restored, which becomes the member's data directory if that succeeds."""
+    flags = [f"--{name}={value}" for name, value in member.settings.items() if name == "name" or name.startswith("initial-")]
+    if "join" in member.settings:
+        flags.append(f"--initial-cluster={member.settings['name']}={member.peer_url}")
+    done = run(KEELCTL, *words, *flags, f"--with-log={log}", f"--data-dir={member.name}.restored", "--advance-revision")
+    if done.returncode == 0:
+        member.set(f"--data-dir={member.name}.restored")
+    else:
+        assert not os.path.exists(f"{member.name}.restored")
+    return done.text
+
+
+class WithLogTest(OutageCase):
+    def test_a_whole_log_needs_no_backup(self):
+        for members in self.static(3), self.members(3, *QUICK):
+            a, b, c = self.launch(*members)
+            self.put(a, "gone")
+            a.do("del", "gone")
+            self.put(a)
+            self.assertTrue(all(map(self.has, members)))
+            keys = a.do("get", "--prefix", "", "-w", "json").partition('"kvs"')[2]
+            lose_states(*members)
+            for member in members:
+                member.launch()
+            self.advice("A restore with --with-log and the data directory of .* also without a backup", *members)
+            self.assertIn("is in use", restore(a, "restore", log=a.name))
+            kill(*members)
+            if "join" in a.settings:
+                self.assertIn("only the log of the member that has formed it", restore(a, "restore", log=b.name))
+            for member in [a] if "join" in a.settings else members:
+                self.assertIn("restored 1 keys", restore(member, "restore", log=a.name))
+            for member in members:
+                member.set(f"--data-dir={member.name}.restored")
+            self.launch(*members)
+            self.assertEqual(c.do("get", "--prefix", "", "-w", "json").partition('"kvs"')[2], keys)
+            kill(*members)
+            os.rename(f"{a.name}.restored", f"{a.name}.second")
+            self.assertIn("has begun with restored data", restore(a, "restore", log=f"{a.name}.second"))
+
+    def test_an_encrypted_log_goes_on_from_a_backup_or_the_archive(self):
+        write("key", b64(os.urandom(32)))
+        key = "--encryption-key-file=key"
+        (a,) = self.launch(*self.static(1, key, "--wal-dir=wal", "--archive-dir=archive", "--archive-interval=1h"))
+        (other,) = self.launch(*self.static(1))
+        self.put(a, "early")
+        self.put(other, "foreign")
+        a.do("snapshot", "save", "backup")
+        other.do("snapshot", "save", "foreign")
+        self.wait(lambda: glob.glob("archive/*.base"))
+        self.put(a)
+        kill(a)
+        shutil.rmtree(a.name)
+        first, second = self.static(1, key)[0], self.static(1, key)[0]
+        self.assertIn("give it with --encryption-key-file", restore(first, "snapshot", "restore", "backup", log="wal"))
+        self.assertIn("a member that the backup knows", restore(first, "snapshot", "restore", "foreign", key, log="wal"))
+        self.assertIn("holds no log", restore(first, "snapshot", "restore", "backup", log="archive"))
+        self.assertIn("no earlier moment", restore(first, "restore", "--from=archive", "--to-revision=2", log="wal"))
+        self.assertIn("replayed the log", restore(first, "snapshot", "restore", "backup", key, log="wal"))
+        self.assertIn("replayed the log", restore(second, "restore", "--from=archive", key, log="wal"))
+        for member in self.launch(first, second):
+            self.assertEqual((self.has(member, "early"), self.has(member)), (True, True))
+
+    def test_damage_in_the_log_is_reported(self):
+        (a,) = self.launch(*self.static(1))
+        for key in "early", "SPOILT", "late":
+            self.put(a, key)
+        lose_states(a)
+        spoil_log(a, b"SPOILT")
+        said = restore(a, "restore", log=a.name)
+        self.assertIn("later entries behind damage", said)
+        self.assertIn("restored 1 keys", said)
