@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/log.h"
 #include "base/status_macros.h"
 #include "keel/client.h"
 #include "server/member/restore/backup_input.h"
@@ -192,6 +193,8 @@ Outcome RunRestore(Context& context, const RestoreFlags& flags,
   if (Outcome refused = flags.cluster.Resolve(&options); refused.code != kExitOk) return refused;
   // An import that keeps the revisions is a planned move, which clients are meant to outlive.
   options.keeps_leases |= restore == server::RestoreEtcdSnapshot && !options.advances_revision && options.bump_revision == 0;
+  // The replay would log old alarms and membership changes as if they happened now.
+  if (!options.with_log.empty() && !context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
   absl::StatusOr<server::Restored> restored;
   {
     ProgressBar bar(context.err.raw(), "restoring");

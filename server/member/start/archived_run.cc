@@ -79,38 +79,41 @@ std::string ArchivedRun::FindPassedOver(const joining::Standing& member) {
   std::set<uint64_t> directories = {member.directory_id()};
   for (const joining::Standing::Member& listed : member.members()) directories.insert(listed.directory_id());
   const auto find = [place = config_.archive_dir, directories] { return FindStrangersRevision(place, directories); };
-  Situation ignored;
-  const std::string question = absl::StrCat("joins/", member.founding_id());
-  Look(question, find, &ignored);
-  forgotten_index_.wait_for(std::chrono::milliseconds(static_cast<int64_t>(kPatienceTimeouts) * config_.election_ms));
-  const uint64_t revision = Look(question, find, &ignored);
+  const std::chrono::milliseconds patience(static_cast<int64_t>(kPatienceTimeouts) * config_.election_ms);
+  const uint64_t revision = Look(absl::StrCat("joins/", member.founding_id()), find, patience).value_or(0);
   if (revision <= 1) return "";
   return absl::StrCat("the cluster was founded without the writes in the --archive-dir of ", config_.name,
                       ", which has an earlier cluster up to revision ", revision);
 }
 
-uint64_t ArchivedRun::Look(const std::string& directory, const std::function<uint64_t()>& find, Situation* situation) {
-  if (std::exchange(asked_for_, directory) != directory) {
+std::optional<uint64_t> ArchivedRun::Look(const std::string& question, const std::function<uint64_t()>& find,
+                                          std::chrono::milliseconds first_wait) {
+  if (std::exchange(asked_for_, question) != question) {
     const auto found = std::make_shared<std::promise<uint64_t>>();
-    forgotten_index_ = found->get_future();
+    answer_ = found->get_future();
     if (!looks_.Run([found, find] { found->set_value(find()); }, [] {})) found->set_value(0);
-    forgotten_index_.wait_for(kQuickArchiveLook);
+    answer_.wait_for(first_wait);
   }
-  situation->reads_archive = forgotten_index_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
-  return situation->reads_archive ? 0 : forgotten_index_.get();
+  if (answer_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return std::nullopt;
+  return answer_.get();
 }
 
 void ArchivedRun::Compare(const joining::Record& record, Situation* situation) {
   joining::Standing& own = situation->own;
   const std::string& place = config_.archive_dir;
   if (place.empty() || !CanVote(own) || !situation->damage.empty()) return;
+  const auto look = [&](const std::string& question, const std::function<uint64_t()>& find) {
+    const std::optional<uint64_t> answer = Look(question, find, kQuickArchiveLook);
+    situation->reads_archive = !answer.has_value();
+    return answer.value_or(0);
+  };
   if (own.cluster_id() == 0 && config_.join.empty() && !MayFormEmpty(config_)) {
     // The flags give another id than the cluster has once it has grown, or was restored with another token.
     const auto find = [place, id = ComputeIds(config_).cluster_id,
                        noted = ReadVolumeNote(config_).value_or(VolumeNote()).cluster_id] {
       return std::max(FindArchivedIndex(place, id), noted != 0 && noted != id ? FindArchivedIndex(place, noted) : 0);
     };
-    situation->is_archived = Look("empty", find, situation) > 1;  // A member has the first entry before any founding.
+    situation->is_archived = look("empty", find) > 1;  // A member has the first entry before any founding.
   }
   if (!HasState(own)) return;
   const archive::Spool spool(&storage::Disk::Real(), config_.data_dir + "/" + archive::kSpoolName);
@@ -124,7 +127,7 @@ void ArchivedRun::Compare(const joining::Record& record, Situation* situation) {
       std::max(absl::FromUnixMicros(record.started_at()), progress.sealed.value_or(archive::Moment()).time);
   const auto find = [place, held, started] { return FindForgottenIndex(place, held, started); };
   const uint64_t forgotten =
-      Look(absl::StrCat(own.directory_id(), "/", own.last_index(), "/", record.started_at()), find, situation);
+      look(absl::StrCat(own.directory_id(), "/", own.last_index(), "/", record.started_at()), find);
   if (forgotten == 0) return;
   own.set_is_set_back(true);
   own.set_forgotten_index(forgotten);

@@ -4,9 +4,11 @@
 // this very directory has applied after the last start that it remembers. Unlike the note, the archive outlasts the
 // rollback of a whole machine. It also shows that the cluster of an empty member has existed before.
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <future>
+#include <optional>
 #include <string>
 #include "server/cluster/healing/decision.h"
 #include "server/member/config.h"
@@ -28,12 +30,13 @@ class ArchivedRun {
   std::string FindPassedOver(const joining::Standing& member);
 
  private:
-  // Runs `find` in the background, once for each directory. Returns its result, or zero until there is one.
-  uint64_t Look(const std::string& directory, const std::function<uint64_t()>& find, Situation* situation);
+  // Runs `find` in the background, once for each new question. Returns its result, or nullopt until there is one.
+  std::optional<uint64_t> Look(const std::string& question, const std::function<uint64_t()>& find,
+                               std::chrono::milliseconds first_wait);
 
   const Config& config_;
   std::string asked_for_;
-  std::shared_future<uint64_t> forgotten_index_;
+  std::shared_future<uint64_t> answer_;
   DetachedTasks looks_;
 };
 

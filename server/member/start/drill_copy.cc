@@ -1,9 +1,11 @@
 #include "server/member/start/drill_copy.h"
 
 #include <algorithm>
+#include <cstring>
 #include <filesystem>
 #include <utility>
 #include <vector>
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "base/small_file.h"
@@ -94,13 +96,15 @@ absl::Status CopyDrillFiles(const std::vector<DrillFile>& files, const std::file
   return absl::OkStatus();
 }
 
-void RemoveAbandonedDrills(const std::string& cache) {
+void RemoveAbandonedDrills(const std::string& cache, const std::string& own_name) {
   for (const std::string& name : storage::Disk::Real().List(cache).value_or(std::vector<std::string>())) {
     const std::string folder = absl::StrCat(cache, "/", name);
     std::error_code ignored;
+    // An operator may have named a folder of their own in a similar way.
+    const bool is_drills = name.starts_with(kDrillPrefix) && name.size() == own_name.size() &&
+                           std::ranges::all_of(name.substr(std::strlen(kDrillPrefix)), absl::ascii_isxdigit);
     // A drill takes the lock before it makes `data`.
-    if (name.starts_with(kDrillPrefix) && std::filesystem::exists(folder + "/data", ignored) &&
-        !storage::DataDir::IsInUse(folder))
+    if (is_drills && std::filesystem::exists(folder + "/data", ignored) && !storage::DataDir::IsInUse(folder))
       std::filesystem::remove_all(folder, ignored);
   }
 }
@@ -127,9 +131,9 @@ absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
     return absl::FailedPreconditionError(absl::StrCat("--drill has no place for its copy: ", cache.status().message(),
                                                       "; set CACHE_DIRECTORY to a folder that it may write in"));
   }
-  RemoveAbandonedDrills(*cache);
-  KEEL_ASSIGN_OR_RETURN(auto folder,
-                        storage::DataDir::Open(absl::StrCat(*cache, "/", kDrillPrefix, CacheNameOf(config))));
+  const std::string name = kDrillPrefix + CacheNameOf(config);
+  RemoveAbandonedDrills(*cache, name);
+  KEEL_ASSIGN_OR_RETURN(auto folder, storage::DataDir::Open(absl::StrCat(*cache, "/", name)));
   std::unique_ptr<DrillCopy> copy(new DrillCopy(std::move(folder)));
   KEEL_RETURN_IF_ERROR(CopyDrillFiles(files, copy->data_dir()));
   KEEL_RETURN_IF_ERROR(CheckIsAtRest(source));

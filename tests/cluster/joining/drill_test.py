@@ -68,10 +68,11 @@ class DrillTest(OutageCase):
         kill(a)
         kill(self.drill(a.name).await_ready())
         self.assertEqual(len(os.listdir("cache")), 1)
+        os.makedirs("cache/drill-of-monday/data")
         spoil_log(a, b"LAST")
         name = "--name=drill", "--initial-cluster="
         token = re.search(r"--accept-data-loss=[\w-]+", self.refusal(a.name, *name))[0]
-        self.assertEqual(os.listdir("cache"), [])
+        self.assertEqual(os.listdir("cache"), ["drill-of-monday"])
         self.assertTrue(self.has(self.drill(a.name, *name, token)))
 
     def test_former_data_is_read_with_the_log_on_its_own_volume(self):
