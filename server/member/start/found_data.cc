@@ -13,9 +13,9 @@
 #include "server/cluster/membership/stored_membership.h"
 #include "server/member/first_start.h"
 #include "server/member/member_encryption.h"
-#include "server/member/member_ports.h"
 #include "server/member/repair/peers_file.h"
 #include "server/member/start/ancestry_keeper.h"
+#include "server/member/start/last_place.h"
 #include "server/member/start/lost_identity.h"
 #include "server/member/start/mount_table.h"
 #include "storage/data_files.h"
@@ -62,26 +62,6 @@ absl::Status CheckIsEmpty(const Config& config) {
   return absl::DataLossError(absl::StrCat(
       "data directory ", config.data_dir,
       " holds data but no file MEMBER that says whose; restore that file, or give this member an empty directory"));
-}
-
-// Host names have too many spellings, so only ports and the paths of sockets are compared. `store` may be null.
-std::string FindSharedAddress(const Config& config, const joining::Record& record, const storage::StateStore* store) {
-  std::vector<Url> listed;
-  for (const storage::MemberRecord& member :
-       store != nullptr ? store->members() : std::vector<storage::MemberRecord>()) {
-    for (const auto* const texts : {&member.peer_urls, &member.client_urls})
-      std::ranges::move(UsableUrls(*texts), std::back_inserter(listed));
-  }
-  for (const std::vector<Url>& urls :
-       {ListenUrlsOf(config), config.initial_advertise_peer_urls, config.advertise_client_urls}) {
-    for (const Url& url : urls) {
-      const auto is_same = [&url](const Url& other) { return other.port == url.port && other.path == url.path; };
-      if (url.port == 0 && !url.is_unix()) continue;
-      if (std::ranges::any_of(listed, is_same) || std::ranges::count(record.ports(), url.port) > 0)
-        return url.ToString();
-    }
-  }
-  return "";
 }
 
 raft::EntryId PositionOf(const storage::StateStore& store) {
@@ -179,6 +159,7 @@ absl::Status FoundData::Look() {
       !absl::IsNotFound(claim.status())) {
     KEEL_ASSIGN_OR_RETURN(member_->log_claim, std::move(claim));
   }
+  KEEL_RETURN_IF_ERROR(CheckSharesNoFiles(config_, join_file_->record()));
   KEEL_RETURN_IF_ERROR(LookAtState());
   KEEL_RETURN_IF_ERROR(HeedNote());
   KEEL_RETURN_IF_ERROR(LookAtLog());
@@ -512,10 +493,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
       ->Update([&](joining::Record& record) {
         record.set_started_at(now);
         RepeatIdentity(member_->identity, &record);
-        record.clear_ports();
-        for (const Url& url : ListenUrlsOf(config_)) {
-          if (url.port != 0) record.add_ports(url.port);
-        }
+        NotePlace(config_, &record);
       })
       .IgnoreError();
   if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());

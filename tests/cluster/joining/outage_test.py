@@ -453,6 +453,20 @@ class IdentityTest(OutageCase):
         self.advice("cannot reach this member", a, b)
         self.assertEqual(list(listed(a)), ["n9"])
 
+    def test_a_copy_does_not_write_through_its_link_to_the_originals_log(self):
+        (a,), (copy,) = self.launch(*self.static(1, "--wal-dir=wal")), self.static(1, "--initial-cluster-state=existing")
+        self.put(a)
+        a.stop()
+        shutil.copytree(a.name, copy.name, symlinks=True)
+        self.refuses(copy, "would write into its log")
+        copy.set("--force-new-cluster")
+        self.refuses(copy, "would write into its log")
+        self.assertTrue(self.has(*self.launch(a)))
+        a.stop()
+        shutil.copytree(a.name, "moved", symlinks=True)
+        a.set("--data-dir=moved")
+        self.assertTrue(self.has(*self.launch(a)))
+
     def test_copies_yield_to_their_originals_and_serve_as_a_drill(self):
         members, copies = self.launch(*self.static(3, "--wal-dir={name}.wal")), self.static(3)
         self.put(members[0])
