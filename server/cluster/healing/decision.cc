@@ -179,8 +179,13 @@ class StartRules {
       return other.member_id() == own_.member_id() && other.founding_id() == own_.founding_id() && !other.waits() &&
              (other.directory_id() == own_.directory_id() || other.directory_id() == 0);
     });
-    if (twin != nullptr && !now_.record.is_copy())
-      return Decision{kMarkCopy, absl::StrCat("the member already runs at ", absl::StrJoin(twin->peer_urls(), ","))};
+    if (twin != nullptr && !now_.record.is_copy()) {
+      const std::string runs = absl::StrCat("the member already runs at ", absl::StrJoin(twin->peer_urls(), ","));
+      const bool holds_more =
+          (!HidesLog(*twin) && LogEnd(own_) > LogEnd(*twin)) || MayHaveForked(own_.ancestry(), twin->ancestry());
+      if (!holds_more) return Decision{kMarkCopy, runs};
+      return Decision{kWait, runs + ", but on a copy that lacks entries of this directory; stop that one to keep them"};
+    }
     if (!now_.record.is_copy() || (twin == nullptr && IsForced() && Objection().empty())) return std::nullopt;
     return Decision{kRefuse,
                     "the data directory is a copy of a member that was found running elsewhere; start it with --drill "

@@ -285,11 +285,14 @@ const Standing* Fellows::ProofOfGoingBack() const {
   if (best == nullptr || best->owes_rollback()) return nullptr;
   // A leader that has not answered may hold more than its followers.
   if (Newest(&Standing::has_leader) != nullptr && Newest(&Standing::leads) == nullptr) return nullptr;
-  return Newest([best](const Standing& member) {
+  const bool serves = Newest(&Standing::has_leader) != nullptr;
+  return Newest([best, serves](const Standing& member) {
     if (!member.is_set_back()) return false;
     if (&member == best) return member.forgotten_index() > 0 || member.has_missed_rollback();
+    const bool has_had_more =
+        member.forgotten_index() > best->last_index() || (member.has_missed_rollback() && !serves);
     // A rollback since the copy was made explains a shorter log.
-    return member.forgotten_index() > best->last_index() && best->rollback_index() <= member.last_index();
+    return has_had_more && best->rollback_index() <= member.last_index();
   });
 }
 

@@ -29,6 +29,13 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
     if (member->state() == joining::Standing::MISSING) remedies.push_back("mount the state of " + member->name());
     if (member->is_outdated()) remedies.push_back("start " + member->name() + " on its latest directory");
     if (member->log() == joining::Standing::MISSING) remedies.push_back("mount the log of " + member->name());
+    for (const joining::Standing::Member& listed : member->members()) {
+      const bool is_anothers =
+          listed.id() == member->member_id() && !listed.name().empty() && listed.name() != member->name();
+      if (member->is_set_back() && is_anothers)
+        remedies.push_back(
+            absl::StrCat("give ", member->name(), " its own directory in place of that of ", listed.name()));
+    }
   }
   std::ranges::sort(remedies);
   remedies.erase(std::unique(remedies.begin(), remedies.end()), remedies.end());

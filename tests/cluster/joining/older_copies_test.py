@@ -106,6 +106,50 @@ class OlderCopiesTest(OutageCase):
             self.assertGreater(revision(*self.launch(a)), reached)
             self.assertTrue(self.has(a))
 
+    def test_revisions_grow_when_the_restore_of_a_majority_is_undone(self):
+        a, b, c = members = self.launch(*self.static(3))
+        a.do("snapshot", "save", "backup")
+        for member in a, b, c:
+            member.stop()
+        for member in a, b:
+            os.rename(member.name, member.name + ".copy")
+            flags = [f"--{name}={value}" for name, value in member.settings.items() if re.match("name|data-dir|initial-", name)]
+            must(KEELCTL, "snapshot", "restore", "backup", "--advance-revision", *flags)
+        self.put(*self.launch(a, b)[:1])
+        reached = revision(a)
+        for member in a, b:
+            member.stop()
+        put_back(a, b)
+        self.launch(*members)
+        self.assertGreater(revision(c), reached)
+
+    def test_the_latest_directory_waits_for_its_running_copy_and_is_not_marked(self):
+        (a, b, c), (twin,) = self.launch(*self.static(3)), self.static(1, "--initial-cluster-state=existing")
+        c.stop()
+        shutil.copytree(c.name, twin.name)
+        self.launch(c)
+        b.stop()
+        self.put(a)
+        kill(a, c)
+        twin.launch()
+        self.says(twin, "recovered")
+        c.set(f"--initial-cluster={c.settings['initial-cluster']},{twin.name}={twin.peer_url}", "--initial-cluster-state=existing")
+        c.launch()
+        self.says(c, "but on a copy that lacks entries of this directory")
+        kill(twin)
+        self.assertTrue(self.has(*self.launch(b)))
+
+    def test_doctor_names_swapped_directories(self):
+        a, b, c = members = self.launch(*self.members(3, *QUICK))
+        self.put_everywhere("kept", *members)
+        for member in c, a, b:
+            member.stop()
+        for source, target in (a.name, "aside"), (b.name, a.name), ("aside", b.name):
+            os.rename(source, target)
+        a.launch()
+        b.launch()
+        self.advice("give n9 its own directory in place of that of n10", a, b)
+
     def test_a_directory_that_never_served_makes_no_copy_of_the_latest_one(self):
         a, b, c = self.launch(*self.static(3))
         self.put(a)

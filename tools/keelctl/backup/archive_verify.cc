@@ -26,9 +26,10 @@ absl::StatusOr<HashKvResponse> HashAtEnd(const server::archive::Plan& plan, cons
   absl::StatusOr<HashKvResponse> hash =
       client.maintenance().HashKv("", end.position.revision, {.timeout = absl::Minutes(10)});
   if (!hash.ok()) {
-    return absl::Status(hash.status().code(),
-                        absl::StrCat(ends, ", for which the cluster gives no hash, so nothing was compared: ",
-                                     hash.status().message()));
+    return absl::Status(
+        hash.status().code(),
+        absl::StrCat(ends, ", for which the cluster gives no hash, so nothing was compared: ", hash.status().message(),
+                     "; if the archive holds several clusters, name this one with --history"));
   }
   // Users, leases and namespaces change without a new revision.
   const bool is_complete =
