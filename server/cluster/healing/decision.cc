@@ -57,7 +57,10 @@ class StartRules {
     if (now_.reads_archive && Leader() == nullptr && !HasWaited())
       return {kWait, "looking for later writes in the archive"};
     if (!flags_.forces || !own_.waits()) return {};
-    return {kRun, "ignoring --force-new-cluster, because the last start had it too; remove the flag"};
+    return {kRun, absl::StrCat("ignoring --force-new-cluster, because ",
+                               AwaitsFounding() ? "this cluster has never served; a restore with only this member in "
+                                                  "--initial-cluster needs no such flag"
+                                                : "the last start had it too; remove the flag")};
   }
 
  private:
@@ -94,9 +97,11 @@ class StartRules {
            fellows_.CanElect([&](const Standing& other) { return runs_along(other) && CanVote(other); });
   }
   bool IsSound() const { return own_.state() == Standing::SOUND && own_.log() == Standing::SOUND; }
+  // The cluster of a new or restored directory has had no outage yet, so a flag must be left over from an earlier one.
+  bool AwaitsFounding() const { return AwaitsAdmission(own_) && HasState(own_) && !IsOnlyVoter(own_); }
   bool IsForced() const {
     const bool was_forced = (now_.record.was_forced() || now_.was_forced_since) && !flags_.holds_force;
-    const bool is_spent = flags_.drills ? now_.record.is_drill() : was_forced;
+    const bool is_spent = flags_.drills ? now_.record.is_drill() : was_forced || AwaitsFounding();
     return (flags_.forces || flags_.drills) && own_.waits() && (!is_spent || HasUnfinishedRecovery(now_));
   }
   bool AsksToRecover() const {
@@ -446,6 +451,11 @@ class StartRules {
     const Standing* const newer =
         fellows_.Newest([kept](const Standing& other) { return HasToken(other) && LogEnd(other) > LogEnd(*kept); });
     if (newer != nullptr) return newer->name() + " holds later writes";
+    // A token comes with advice that names this loss, but the flag does not.
+    const Standing* const further = fellows_.Newest([this](const Standing& other) {
+      return &other != &own_ && other.log() != Standing::SOUND && other.synced_index() > own_.last_index();
+    });
+    if (IsForced() && further != nullptr) return TroubleOf(*further) + ", but it has had later writes";
     return AsksToRecover() || !fellows_.CouldPassOver(*kept, own_) ? "" : kept->name() + " holds later writes";
   }
 

@@ -55,6 +55,20 @@ TEST_F(DecisionTest, AForcedStartWaitsForTheOthersAndYieldsToANewerLogOrAMajorit
   EXPECT_EQ(Next(), kRun);
 }
 
+TEST_F(DecisionTest, AForcedStartPassesOverNoMissingLogAndNoFounding) {
+  now_.flags.forces = true;
+  joining::Standing& other = Answers(2);
+  other.set_log(joining::Standing::MISSING);
+  other.set_synced_index(10);
+  EXPECT_EQ(Next(), kRecover);
+  other.set_synced_index(11);
+  EXPECT_EQ(Next(), kRefuse);
+  survey_ = {};
+  now_.own.clear_founding_id();
+  now_.own.set_is_outside(true);
+  EXPECT_EQ(Next(), kRun);
+}
+
 TEST_F(DecisionTest, OnlyTheStartThatHasClaimedTheFlagIsForced) {
   now_.flags.forces = true;
   Answers(2).set_last_index(11);
