@@ -197,22 +197,30 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   way->token.clear();
 }
 
-// Returns the member without a sound state whose log is newer than any sound member's log or archive, or null.
-const joining::Standing* BetterLogWithoutState(const Fellows& fellows) {
-  const joining::Standing* holder = nullptr;
-  // Of logs with the same end, the longest one goes on from the oldest backup.
-  const auto rank = [](const joining::Standing* each) { return std::pair(LogEnd(*each), ~each->log_start()); };
-  for (const joining::Standing* const each : fellows.all()) {
-    if (each->log() != joining::Standing::SOUND || each->is_outside() || each->is_outdated()) continue;
-    if (holder == nullptr || rank(each) > rank(holder)) holder = each;
-  }
-  if (holder == nullptr || holder->state() == joining::Standing::SOUND) return nullptr;
-  const bool is_matched = fellows.Newest([holder](const joining::Standing& each) {
-    return each.state() == joining::Standing::SOUND && HasToken(each) && LogEnd(each) >= LogEnd(*holder);
-  }) != nullptr;
+// Returns the member whose log would add most to a restore, or null if a token or the archive keeps as much. Such a log
+// lacks a sound state, or has intact entries behind its damage.
+const joining::Standing* BestLogForRestore(const Fellows& fellows) {
+  const joining::Standing* const sound = fellows.Newest(
+      [](const joining::Standing& each) { return each.state() == joining::Standing::SOUND && HasToken(each); });
   const uint64_t archived =
       std::ranges::max(fellows.Archivists(), {}, &joining::Standing::archived_index)->archived_index();
-  return is_matched || archived >= holder->last_index() ? nullptr : holder;
+  const auto reach = [](const joining::Standing* each) {
+    return each->resumes_after() != 0 ? std::max(each->synced_index(), each->resumes_after() + 1) : each->last_index();
+  };
+  // Of logs with the same end, the longest one goes on from the oldest backup.
+  const auto rank = [&reach](const joining::Standing* each) { return std::pair(reach(each), ~each->log_start()); };
+  const joining::Standing* best = nullptr;
+  for (const joining::Standing* const each : fellows.all()) {
+    if (!HasLogForRestore(*each) || reach(each) <= std::max(archived, sound != nullptr ? sound->last_index() : 0))
+      continue;
+    // A later term may have replaced the entries that this log has in excess.
+    if (each->resumes_after() == 0 && fellows.Newest([each](const joining::Standing& other) {
+          return other.log() == joining::Standing::SOUND && other.last_term() > each->last_term();
+        }) != nullptr)
+      continue;
+    if (best == nullptr || rank(each) > rank(best)) best = each;
+  }
+  return best;
 }
 
 std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
@@ -254,20 +262,32 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
         "that only it holds, unless you restore with its log (--with-log)");
   } else {
     WeighLosses(fellows, survey, token_file, &way);
-    if (const joining::Standing* const holder = BetterLogWithoutState(fellows); holder != nullptr)
-      absl::StrAppend(&way.advice, ". But the log of ", holder->name(), " is sound, and a restore can lose less. ",
-                      HowToUseLog(*holder));
+    if (const joining::Standing* const holder = BestLogForRestore(fellows); holder != nullptr)
+      absl::StrAppend(&way.advice, ". But a restore can lose less. ", HowToUseLog(*holder));
   }
   return way;
 }
 
 }  // namespace
 
+bool HasLogForRestore(const joining::Standing& member) {
+  return member.log() != joining::Standing::MISSING && !member.is_outside() && !member.is_outdated() &&
+         (member.state() != joining::Standing::SOUND || member.resumes_after() != 0);
+}
+
 std::string HowToUseLog(const joining::Standing& member) {
-  const std::string command = absl::StrCat("A restore with --with-log and the data directory of ", member.name(),
-                                           " keeps the writes up to entry ", member.last_index());
-  if (member.log_start() <= 1) return absl::StrCat(command, ", also without a backup ", kRestoreSection);
-  return absl::StrCat(command, ", if the backup or archive reaches entry ", member.log_start(), " ", kRestoreSection);
+  std::string how = absl::StrCat("A restore with --with-log and the data directory of ", member.name(), " keeps the ");
+  if (member.resumes_after() != 0) {
+    absl::StrAppend(&how, "writes behind the damage, if the backup or archive reaches entry ", member.resumes_after());
+  } else if (member.log_start() <= 1) {
+    absl::StrAppend(&how, "writes up to entry ", member.last_index(), ", also without a backup");
+  } else {
+    absl::StrAppend(&how, "writes up to entry ", member.last_index(), ", if the backup or archive reaches entry ",
+                    member.log_start());
+  }
+  if (member.log() == joining::Standing::DAMAGED && !HasState(member))
+    absl::StrAppend(&how, "; a backup from after the damage may keep more");
+  return absl::StrCat(how, " ", kRestoreSection);
 }
 
 std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file) {

@@ -26,7 +26,9 @@ struct WayOut {
   std::string advice;
 };
 
-// Says how a restore keeps the entries of a member that has a sound log, but no sound state.
+// Returns true if the member's log has entries that its own state does not lead up to. HowToUseLog() says how a restore
+// keeps them.
+bool HasLogForRestore(const joining::Standing& member);
 std::string HowToUseLog(const joining::Standing& member);
 
 // Returns nullopt if a member has a leader, or if `own` has no say. `token_file` is the value of --recover-file.

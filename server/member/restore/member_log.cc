@@ -10,9 +10,11 @@
 #include "server/cluster/healing/log_salvage.h"
 #include "server/cluster/membership/ids.h"
 #include "server/member/restore/replay.h"
-#include "storage/data_dir.h"
+#include "storage/data_files.h"
 #include "storage/encryption/data_file.h"
+#include "storage/log/recovery.h"
 #include "storage/log/segment.h"
+#include "storage/log/vote_file.h"
 #include "storage/log_claim.h"
 
 namespace keel::server {
@@ -51,6 +53,23 @@ absl::StatusOr<std::unique_ptr<storage::LogClaim>> ClaimMembersLog(const Restore
   if (!absl::IsUnavailable(claim.status()) && store.bootstrapped()) return claim;
   return UnusableLog(options,
                      "is not the log of a member that the backup knows; name another member, or a later backup");
+}
+
+// Returns an empty string if the salvage has reached the log's end. Only a data directory has the file VOTE.
+absl::StatusOr<std::string> WhyLogMayLackEntries(const std::string& dir, const std::string& log_dir,
+                                                 const LogSalvage& salvage) {
+  if (salvage.resumes_after != raft::Index()) {
+    return absl::StrCat("the log has later entries behind damage, which need a backup that reaches entry ",
+                        salvage.resumes_after.value());
+  }
+  storage::Disk& disk = storage::Disk::Real();
+  KEEL_ASSIGN_OR_RETURN(const auto vote, storage::VoteFile(&disk, dir + "/" + storage::kVoteName).Read());
+  if (vote.has_value() && vote->last > salvage.log.last())
+    return absl::StrCat("the log had reached entry ", vote->last.value(), ", but its end is damaged or missing");
+  KEEL_ASSIGN_OR_RETURN(const storage::RecoveredLog log, storage::RecoverLog(disk, log_dir));
+  // The salvage has passed any damage that comes before its own end.
+  const bool may_be_last = !vote.has_value() || log.facts.last >= salvage.log.last();
+  return log.damage.ok() || !may_be_last ? "" : absl::StrCat("later entries may be lost: ", log.damage.message());
 }
 
 }  // namespace
@@ -108,7 +127,7 @@ absl::Status ReplayMemberLog(const RestoreOptions& options, storage::StateStore*
                                              salvage.resumes_after.value(), "; name a later backup of its cluster"));
   }
   restored->last_log_index = salvage.log.last().value();
-  restored->has_log_gap = salvage.resumes_after != raft::Index();
+  KEEL_ASSIGN_OR_RETURN(restored->log_warning, WhyLogMayLackEntries(options.with_log, log_dir, salvage));
   return ReplayEntries(salvage.log.entries, store);
 }
 

@@ -1,7 +1,7 @@
 #pragma once
 
 // Lets a restore go on with the log of a former member, which may have outlasted every state. These functions change
-// none of that member's files.
+// none of that member's data.
 
 #include <string>
 #include "absl/status/statusor.h"

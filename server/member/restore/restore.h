@@ -47,7 +47,7 @@ struct Restored {
   int64_t leases = 0;
   bool has_ended_migration = false;
   uint64_t last_log_index = 0;  // The last entry that was taken from `with_log`, or zero.
-  bool has_log_gap = false;     // That log has later entries, behind damage.
+  std::string log_warning = {};  // It says why that log may have had later entries.
 };
 
 // Keys with their history, versions and leases are kept; leases begin anew with their whole time to live. Members,

@@ -194,7 +194,8 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
       !join_file_->record().leaves())
     advice = absl::StrCat(
         "--wal-dir has this member's log, but ", dir,
-        " has no file MEMBER; mount it or put that file back, or empty --wal-dir too, which gives its entries up");
+        " has no file MEMBER; mount it, or empty --wal-dir too, which gives its entries up. If no other member has "
+        "them, restore with --with-log instead (docs/outage.md)");
   if (!advice.has_value()) return false;
   Close();
   TakeIdsOf(note, &own);

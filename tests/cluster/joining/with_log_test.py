@@ -2,6 +2,7 @@
 
 import glob
 import os
+import pathlib
 import shutil
 
 from harness import KEELCTL, b64, run, write
@@ -77,12 +78,23 @@ class WithLogTest(OutageCase):
         for member in self.launch(first, second):
             self.assertEqual((self.has(member, "early"), self.has(member)), (True, True))
 
-    def test_damage_in_the_log_is_reported(self):
-        (a,) = self.launch(*self.static(1))
-        for key in "early", "SPOILT", "late":
+    def test_damage_in_the_log_is_reported_and_a_backup_bridges_it(self):
+        a, b, c = self.launch(*self.static(3))
+        c.stop()
+        for key in "early", "SPOILT":
             self.put(a, key)
-        lose_states(a)
+        b.do("snapshot", "save", "backup")
+        for key in "late", "LAST":
+            self.put(a, key)
+        kill(a, b)
         spoil_log(a, b"SPOILT")
-        said = restore(a, "restore", log=a.name)
-        self.assertIn("later entries behind damage", said)
-        self.assertIn("restored 1 keys", said)
+        a.launch()
+        c.launch()
+        self.advice(f"{a.name} keeps the writes behind the damage, if the backup or archive reaches entry", a, c)
+        kill(a, c)
+        self.assertRegex(restore(c, "restore", log=a.name), "(?s)later entries behind damage.*restored 1 keys")
+        self.assertRegex(restore(b, "snapshot", "restore", "backup", log=a.name), r"^replayed the log to entry \d+\nrestored 4 keys")
+        for segment in pathlib.Path(a.name, "log").glob("0*.log"):
+            segment.write_bytes(segment.read_bytes().partition(b"LAST")[0])
+        for log, warning in (a.name, "the log had reached entry"), (f"{a.name}/log", "later entries may be lost"):
+            self.assertRegex(restore(*self.static(1), "snapshot", "restore", "backup", log=log), f"(?s){warning}.*restored 3 keys")

@@ -64,8 +64,8 @@ Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
 
 void ReportRestored(Context& context, const server::RestoreOptions& options, const server::Restored& restored) {
   if (restored.last_log_index != 0) context.err << "replayed the log to entry " << restored.last_log_index << "\n";
-  if (restored.has_log_gap)
-    context.err << "Warning: the log has later entries behind damage; the log of another member may reach further\n";
+  if (!restored.log_warning.empty())
+    context.err << "Warning: " << restored.log_warning << "; the log of another member may reach further\n";
   context.err << "restored " << restored.keys << " keys and " << restored.leases << " leases at revision "
               << restored.revision << " into " << options.data_dir << ": member "
               << absl::StrCat(absl::Hex(restored.member_id)) << " of cluster "

@@ -66,9 +66,9 @@ std::vector<Finding> ExamineFounding(const ClusterFacts& facts) {
       if (reason.empty()) continue;
       findings.push_back(
           {Severity::kProblem, "founding", absl::StrCat(Named(member), " takes no part yet: ", reason),
-           "start the absent members on the data that they have, because an emptied member begins no cluster "
-           "without them; if all data is gone for good, restore it or use --form-empty (docs/operations.md, "
-           "\"Founding\")"});
+           "start the absent members on the data that they have. After a restore, restore all members of its "
+           "--initial-cluster, or restore again with only this one in it. docs/operations.md, \"Founding\", has the "
+           "other causes"});
     }
   }
   return findings;
