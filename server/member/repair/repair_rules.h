@@ -17,23 +17,26 @@ enum class RepairStep : uint8_t {
   kHalt,      // Stop, because the only voter has no peer to repair it.
 };
 
-// `has_failed` says that the damage has already stopped the member's log or apply.
+// `has_failed` says that the damage has already stopped the member's log or apply. `has_followed` says that the member
+// has had another leader since it found the damage.
 inline RepairStep NextRepairStep(const raft::CoreStatus& status, bool has_failed,
-                                 absl::FunctionRef<bool(raft::MemberId)> is_connected) {
+                                 absl::FunctionRef<bool(raft::MemberId)> is_connected, bool has_followed) {
   const raft::Membership& members = status.membership;
   if (raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id == status.id; })) return RepairStep::kHalt;
   if (has_failed || status.abstains || !members.IsVoter(status.id)) return RepairStep::kRestart;
-  if (status.role == raft::Role::kLeader) return RepairStep::kHandOver;
-  // Waits while there is no leader, because this member's data may be the best copy left.
-  if (status.leader == raft::kNobody) return RepairStep::kWait;
-  // One member is repaired at a time, so that enough others can vote if the leader fails.
-  if (status.leader_repairs_another) return RepairStep::kWait;
-  // Restarts only when the other connected voters form a quorum, or when no quorum is possible without this member, as
+  // The member leaves only when the other connected voters form a quorum, or when no quorum is possible without it, as
   // in a cluster of two.
   const bool can_be_spared = raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id != status.id; });
   const bool is_spared =
       raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id != status.id && is_connected(id); });
-  return is_spared || !can_be_spared ? RepairStep::kRestart : RepairStep::kWait;
+  const bool may_leave = is_spared || !can_be_spared;
+  // Two damaged members that must both stay would otherwise pass the leadership back and forth.
+  if (status.role == raft::Role::kLeader) return may_leave || !has_followed ? RepairStep::kHandOver : RepairStep::kWait;
+  // Waits while there is no leader, because this member's data may be the best copy left.
+  if (status.leader == raft::kNobody) return RepairStep::kWait;
+  // One member is repaired at a time, so that enough others can vote if the leader fails.
+  if (status.leader_repairs_another) return RepairStep::kWait;
+  return may_leave ? RepairStep::kRestart : RepairStep::kWait;
 }
 
 }  // namespace keel::server

@@ -155,7 +155,8 @@ void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
   }
   const auto is_connected = [this](raft::MemberId id) { return peers_->connected_since(id) != absl::InfiniteFuture(); };
   const bool has_failed = has_failed_;
-  const RepairStep step = NextRepairStep(status.core, has_failed, is_connected);
+  has_followed_ = has_followed_ || (status.core.leader != raft::kNobody && status.core.leader != status.core.id);
+  const RepairStep step = NextRepairStep(status.core, has_failed, is_connected, has_followed_);
   const absl::Time now = member_->clock->Now();
   // Waiting after a leadership transfer also lets the new leader learn which followers are being repaired.
   if (step == RepairStep::kWait || (now < next_attempt_ && !has_failed)) return;

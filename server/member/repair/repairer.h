@@ -74,6 +74,7 @@ class Repairer {
   std::vector<PeerStart> recorded_peers_;
   bool has_new_state_;  // The state is new, so an existing CORRUPT alarm is about the old state.
   bool has_logged_damage_ = false;
+  bool has_followed_ = false;  // As in NextRepairStep().
   bool has_ended_ = false;
   absl::Time next_attempt_ = absl::InfinitePast();  // When to retry a leadership transfer or disarming the alarm.
 

@@ -8,8 +8,9 @@ namespace {
 // Member 1 has found damage, and follows member 2.
 class RepairRulesTest : public testing::Test {
  protected:
-  RepairStep Step(bool has_failed = false) const {
-    return NextRepairStep(status_, has_failed, [this](raft::MemberId id) { return id != away_; });
+  RepairStep Step(bool has_failed = false, bool has_followed = false) const {
+    return NextRepairStep(
+        status_, has_failed, [this](raft::MemberId id) { return id != away_; }, has_followed);
   }
 
   raft::CoreStatus status_{.id = raft::MemberId(1),
@@ -29,6 +30,14 @@ TEST_F(RepairRulesTest, AFollowerKeepsItsDataWhileTheClusterNeedsIt) {
   status_.leader = raft::kNobody;
   EXPECT_EQ(Step(), RepairStep::kWait);
   EXPECT_EQ(Step(/*has_failed=*/true), RepairStep::kRestart);
+}
+
+TEST_F(RepairRulesTest, ALeaderThatMustStayHandsOverOnlyOnce) {
+  status_.role = raft::Role::kLeader;
+  EXPECT_EQ(Step(false, /*has_followed=*/true), RepairStep::kHandOver);
+  away_ = raft::MemberId(3);
+  EXPECT_EQ(Step(), RepairStep::kHandOver);
+  EXPECT_EQ(Step(false, /*has_followed=*/true), RepairStep::kWait);
 }
 
 TEST_F(RepairRulesTest, OneOfTwoVotersIsRepairedAndTheOnlyOneHalts) {
