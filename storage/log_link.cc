@@ -38,6 +38,12 @@ absl::Status CheckLogLink(const std::string& data_dir, const std::string& wal_di
     return refused("contains the data directory; give the log a directory of its own");
   }
   if (HoldsFiles(data_dir + "/log")) {
+    // In a copy of the directory, the link leads to the log of the original.
+    if (std::error_code ignored; std::filesystem::is_symlink(data_dir + "/log", ignored) && HoldsFiles(wal_dir)) {
+      return refused(absl::StrCat("is not where the log is, because ", data_dir, "/log is a link to ",
+                                  ResolvedDir(data_dir + "/log").string(),
+                                  "; if --wal-dir has a current copy of that log, remove the link"));
+    }
     return refused(
         absl::StrCat("is not where the log is; stop the member, and move all files of ", data_dir, "/log/ there"));
   }

@@ -46,9 +46,7 @@ absl::Status CheckSharesNoFiles(const Config& config, const joining::Record& rec
     std::error_code ignored;
     return std::filesystem::equivalent(original + part, absl::StrCat(config.data_dir, "/", part), ignored);
   };
-  const auto was_own = [&record](const Url& url) { return std::ranges::count(record.ports(), url.port) > 0; };
-  if (original.empty() || is_shared("") || std::ranges::any_of(config.listen_peer_urls, was_own) ||
-      !storage::DataDir::HasIdentity(original).value_or(true))
+  if (original.empty() || is_shared("") || !storage::DataDir::HasIdentity(original).value_or(true))
     return absl::OkStatus();
   for (const char* const part : {"log", "state"}) {
     if (!is_shared(part)) continue;

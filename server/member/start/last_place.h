@@ -17,8 +17,7 @@ void NotePlace(const Config& config, joining::Record* record);
 // Returns a URL of this drill whose port is that of an original member, or an empty string. `store` may be null.
 std::string FindSharedAddress(const Config& config, const joining::Record& record, const storage::StateStore* store);
 
-// Fails if the directory is a copy whose log or state is a link to that of its original. A copy on the same ports
-// passes, because it takes the original's place.
+// Fails if the directory is a copy whose log or state is a link to that of its original.
 absl::Status CheckSharesNoFiles(const Config& config, const joining::Record& record);
 
 }  // namespace keel::server

@@ -465,6 +465,14 @@ class IdentityTest(OutageCase):
         a.stop()
         shutil.copytree(a.name, "moved", symlinks=True)
         a.set("--data-dir=moved")
+        self.refuses(a, "rename the former directory")
+        os.rename(a.name, "former")
+        self.assertTrue(self.has(*self.launch(a)))
+        a.stop()
+        shutil.copytree("wal", "moved wal")
+        a.set("--wal-dir=moved wal")
+        self.refuses(a, "remove the link")
+        os.remove("moved/log")
         self.assertTrue(self.has(*self.launch(a)))
 
     def test_copies_yield_to_their_originals_and_serve_as_a_drill(self):
