@@ -40,19 +40,53 @@ absl::Status CheckSegments(const RestoreOptions& options, const std::string& log
   return absl::OkStatus();
 }
 
+// Repeats the founding of the log's cluster. Fails unless `store` is the state on which that has begun.
+absl::Status FoundAsBefore(const RestoreOptions& options, storage::StateStore* store) {
+  KEEL_ASSIGN_OR_RETURN(const auto identity, storage::DataDir::ReadIdentity(options.with_log));
+  KEEL_ASSIGN_OR_RETURN(const auto founding_id,
+                        FoundingFile::ReadId(&storage::Disk::Real(), options.with_log, nullptr, {}));
+  if (!identity.has_value() || !founding_id.has_value())
+    return UnusableLog(options, "is no member's data directory; a log alone needs a backup or --from");
+
+  // Apply looks at the members' records, so their ids must be those of the founding.
+  std::vector<uint64_t> ids = {identity->member_id};
+  if (ComputeClusterId(ids) != identity->cluster_id) {
+    ids.clear();
+    for (const InitialMember& member : options.initial_cluster)
+      ids.push_back(ComputeMemberId(member.peer_urls, options.initial_cluster_token));
+  }
+  if (ComputeClusterId(ids) != identity->cluster_id) {
+    return UnusableLog(options,
+                       "needs a backup or --from, or else the --initial-cluster and --initial-cluster-token of the "
+                       "cluster's first start; with --join, only the log of the member that has formed it is complete");
+  }
+  storage::Founding founding{.cluster_id = identity->cluster_id};
+  for (const uint64_t id : ids) founding.members.push_back({.id = id});
+  KEEL_RETURN_IF_ERROR(store->bootstrapped() ? store->Refound(founding) : store->Bootstrap(founding));
+  if (!HaveSameOrigin(store->beginning(), *founding_id))
+    return UnusableLog(options, "needs a backup or --from, because its cluster has begun with restored data");
+  return store->RecordFounding(*founding_id, {{identity->member_id, identity->directory_id}});
+}
+
 // Indexes and terms repeat in other clusters, but the ids of data directories do not.
 absl::StatusOr<std::unique_ptr<storage::LogClaim>> ClaimMembersLog(const RestoreOptions& options,
                                                                    const std::string& log_dir,
-                                                                   const storage::StateStore& store) {
-  uint64_t owner = 0;
-  for (const storage::MemberRecord& member : store.members()) {
-    if (storage::LogClaim::IsMarked(log_dir, member.directory.id)) owner = member.directory.id;
-  }
-  auto claim = storage::LogClaim::Take(log_dir, owner);
+                                                                   storage::StateStore* store) {
+  const auto take = [&] {
+    uint64_t owner = 0;
+    for (const storage::MemberRecord& member : store->members()) {
+      if (storage::LogClaim::IsMarked(log_dir, member.directory.id)) owner = member.directory.id;
+    }
+    return storage::LogClaim::Take(log_dir, owner);
+  };
+  auto claim = take();
+  // The log's cluster may have been restored from this very backup.
+  if (absl::IsUnavailable(claim.status()) && FoundAsBefore(options, store).ok()) claim = take();
   if (absl::IsFailedPrecondition(claim.status())) return UnusableLog(options, "is in use; stop its member");
-  if (!absl::IsUnavailable(claim.status()) && store.bootstrapped()) return claim;
+  if (!absl::IsUnavailable(claim.status()) && store->bootstrapped()) return claim;
   return UnusableLog(options,
-                     "is not the log of a member that the backup knows; name another member, or a later backup");
+                     "is not the log of a member that the backup knows; name another member, or a later backup. If "
+                     "its folder log is a link, see where that leads now");
 }
 
 // Returns an empty string if the salvage has reached the log's end. Only a data directory has the file VOTE.
@@ -75,37 +109,13 @@ absl::StatusOr<std::string> WhyLogMayLackEntries(const std::string& dir, const s
 }  // namespace
 
 absl::Status MakeInitialState(const RestoreOptions& options, const std::string& dir) {
-  KEEL_ASSIGN_OR_RETURN(const auto identity, storage::DataDir::ReadIdentity(options.with_log));
-  KEEL_ASSIGN_OR_RETURN(const auto founding_id,
-                        FoundingFile::ReadId(&storage::Disk::Real(), options.with_log, nullptr, {}));
-  if (!identity.has_value() || !founding_id.has_value())
-    return UnusableLog(options, "is no member's data directory; a log alone needs a backup or --from");
-
-  // Apply looks at the members' records, so their ids must be those of the founding.
-  std::vector<uint64_t> ids = {identity->member_id};
-  if (ComputeClusterId(ids) != identity->cluster_id) {
-    ids.clear();
-    for (const InitialMember& member : options.initial_cluster)
-      ids.push_back(ComputeMemberId(member.peer_urls, options.initial_cluster_token));
-  }
-  if (ComputeClusterId(ids) != identity->cluster_id) {
-    return UnusableLog(options,
-                       "needs a backup or --from, or else the --initial-cluster and --initial-cluster-token of the "
-                       "cluster's first start; with --join, only the log of the member that has formed it is complete");
-  }
-  storage::Founding founding{.cluster_id = identity->cluster_id};
-  for (const uint64_t id : ids) founding.members.push_back({.id = id});
-
   const std::string work = dir + "-initial";
   const absl::Cleanup remove_work = [&work] {
     std::error_code ignored;
     std::filesystem::remove_all(work, ignored);
   };
   KEEL_ASSIGN_OR_RETURN(const auto store, storage::StateStore::Open({.dir = work}));
-  KEEL_RETURN_IF_ERROR(store->Bootstrap(founding));
-  if (!HaveSameOrigin(store->beginning(), *founding_id))
-    return UnusableLog(options, "needs a backup or --from, because its cluster has begun with restored data");
-  KEEL_RETURN_IF_ERROR(store->RecordFounding(*founding_id, {{identity->member_id, identity->directory_id}}));
+  KEEL_RETURN_IF_ERROR(FoundAsBefore(options, store.get()));
   return store->Checkpoint(dir).status();
 }
 
@@ -114,7 +124,7 @@ absl::Status ReplayMemberLog(const RestoreOptions& options, storage::StateStore*
   const std::string inner = options.with_log + "/log";
   const std::string log_dir = std::filesystem::is_directory(inner, ignored) ? inner : options.with_log;
   KEEL_RETURN_IF_ERROR(CheckSegments(options, log_dir));
-  KEEL_ASSIGN_OR_RETURN(const auto claim, ClaimMembersLog(options, log_dir, *store));
+  KEEL_ASSIGN_OR_RETURN(const auto claim, ClaimMembersLog(options, log_dir, store));
   const storage::KeyScope key_scope(log_dir, options.keys);
   const raft::EntryId applied{raft::Term(store->applied().term), raft::Index(store->applied().index)};
   KEEL_ASSIGN_OR_RETURN(const auto runs, storage::ReadLogRuns(storage::Disk::Real(), log_dir, applied.index));

@@ -6,6 +6,7 @@ import pathlib
 import shutil
 
 from harness import KEELCTL, b64, run, write
+from members import lose
 from outage_test import QUICK, OutageCase, kill, spoil_log
 
 
@@ -77,6 +78,18 @@ class WithLogTest(OutageCase):
         self.assertIn("replayed the log", restore(second, "restore", "--from=archive", key, log="wal"))
         for member in self.launch(first, second):
             self.assertEqual((self.has(member, "early"), self.has(member)), (True, True))
+
+    def test_a_restored_cluster_goes_on_from_the_backup_that_it_has_begun_with(self):
+        (a,) = self.launch(*self.members(1, size=1))
+        a.do("snapshot", "save", "older")
+        self.put(a, "early")
+        a.do("snapshot", "save", "backup")
+        lose(a)
+        a.set("--restore-from=backup")
+        self.put(*self.launch(a))
+        lose_states(a)
+        self.assertIn("a member that the backup knows", restore(a, "snapshot", "restore", "older", log=a.name))
+        self.assertIn("restored 2 keys", restore(a, "snapshot", "restore", "backup", log=a.name))
 
     def test_damage_in_the_log_is_reported_and_a_backup_bridges_it(self):
         a, b, c = self.launch(*self.static(3))

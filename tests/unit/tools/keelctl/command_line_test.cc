@@ -88,10 +88,12 @@ TEST(CommandLineTest, EveryArgumentAndValueOfEveryCommandArrivesAsTyped) {
   };
   CommandTree tree;
   for (const std::string word : {"[0-9]", "[]", "[[a]", "[[11]]", "{}", "++", "%%", "", "- a", "a=b="}) {
-    // An unset variable must neither switch encryption off nor stand for any session, so these flags must not be empty.
+    // An unset variable must not switch encryption off, stand for any session or leave a log out. So these flags must
+    // not be empty.
     const auto takes_word = [&](const CLI::Option* option) {
       const std::string name = option->get_name();
-      return is_text(option) && !(word.empty() && (name.starts_with("--encryption-key-") || name == "--session"));
+      const bool needs_value = name.starts_with("--encryption-key-") || name == "--session" || name == "--with-log";
+      return is_text(option) && !(word.empty() && needs_value);
     };
     Visit(tree.app, [&](const CLI::App& command) {
       if (!CommandsOf(command).empty()) return;
@@ -108,7 +110,7 @@ TEST(CommandLineTest, EveryArgumentAndValueOfEveryCommandArrivesAsTyped) {
       }
     });
   }
-  for (const char* flag : {"--encryption-key-file", "--encryption-key-command"}) {
+  for (const char* flag : {"--encryption-key-file", "--encryption-key-command", "--with-log"}) {
     EXPECT_THROW(tree.app.parse(Words{"backup", "", flag, "restore", "snapshot"}), CLI::ValidationError);
   }
   Parse(tree, {"lock", "l", "--", "grep", "[a,b]", "-e", "--", "f"});
