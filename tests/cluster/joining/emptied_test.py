@@ -201,7 +201,7 @@ class FirstMemberTest(OutageCase):
         flags = a.settings["initial-cluster"]
         members = [a]
         for new in self.static(2, "--initial-cluster-state=existing"):
-            self.wait(lambda: a.ctl("member", "add", new.name, f"--peer-urls={new.peer_url}").returncode == 0)
+            self.wait(lambda new=new: a.ctl("member", "add", new.name, f"--peer-urls={new.peer_url}").returncode == 0)
             members = introduce([*members, new])
             self.launch(new)
         a.stop()
