@@ -207,7 +207,7 @@ const joining::Standing* BestLogForRestore(const Fellows& fellows) {
   const auto reach = [](const joining::Standing* each) {
     return each->resumes_after() != 0 ? std::max(each->synced_index(), each->resumes_after() + 1) : each->last_index();
   };
-  // Of logs with the same end, the longest one goes on from the oldest backup.
+  // The log that begins earliest wins a tie, because it can continue an older backup.
   const auto rank = [&reach](const joining::Standing* each) { return std::pair(reach(each), ~each->log_start()); };
   const joining::Standing* best = nullptr;
   for (const joining::Standing* const each : fellows.all()) {
