@@ -15,8 +15,19 @@ constexpr uint64_t kRewriteStepBytes = 1U << 20;
 constexpr uint64_t kRewriteSyncBytes = 16 * kRewriteStepBytes;
 constexpr uint64_t kFillerBytesKept = 64;
 
+// Reads the bytes where an encrypted log segment repeats its wrapped key. Version 0.3 has left filler there.
+absl::StatusOr<std::string> ReadTail(const DiskFile& stored) {
+  KEEL_ASSIGN_OR_RETURN(const uint64_t size, stored.Size());
+  std::string tail(std::min<uint64_t>(size, kWrappedKeyBytes), '\0');
+  KEEL_RETURN_IF_ERROR(stored.Read(size - tail.size(), tail.size(), tail.data()).status());
+  return tail;
+}
+
 // Returns where the filler at the end of a log segment begins. Filler is never encrypted.
 absl::StatusOr<uint64_t> StartOfFiller(const DataFile& segment, uint64_t size) {
+  KEEL_ASSIGN_OR_RETURN(const std::string head, ReadHead(*segment.stored()));
+  KEEL_ASSIGN_OR_RETURN(const std::string tail, ReadTail(*segment.stored()));
+  if (segment.is_encrypted() && tail == WrappedKeyOf(head)) size -= std::min<uint64_t>(size, tail.size());
   std::string stored;
   while (size > 0) {
     stored.resize(std::min(size, kRewriteStepBytes));
@@ -51,6 +62,8 @@ absl::Status CopyDataFile(Disk& disk, const std::string& path, const std::string
   if (end < size) {
     bytes.resize(std::min(size - end, kFillerBytesKept));
     MakeFiller(end, bytes.size(), bytes.data());
+    KEEL_ASSIGN_OR_RETURN(const std::string head, ReadHead(*copy->stored()));
+    if (copy->is_encrypted()) bytes += WrappedKeyOf(head);
     KEEL_RETURN_IF_ERROR(copy->stored()->Write(copy->content_offset() + end, bytes));
   }
   return copy->Sync();
@@ -88,9 +101,14 @@ absl::StatusOr<std::unique_ptr<DataFile>> DataFile::Salvage(Disk& disk, const st
   const std::shared_ptr<const Keyring> keys = KeysFor(path);
   if (keys == nullptr) return Open(disk, path);
   KEEL_ASSIGN_OR_RETURN(std::unique_ptr<DiskFile> stored, disk.Open(path));
-  KEEL_ASSIGN_OR_RETURN(const std::string head, ReadHead(*stored));
   std::unique_ptr<DataFile> file(new DataFile(std::move(stored)));
-  file->key_ = SalvageDataKey(head, *keys);
+  const absl::StatusOr<std::string> head = ReadHead(*file->stored_);
+  if (!IsDeviceError(head.status())) KEEL_RETURN_IF_ERROR(head.status());
+  file->key_ = SalvageDataKey(WrappedKeyOf(head.value_or("")), *keys);
+  if (file->is_encrypted()) return file;
+  const absl::StatusOr<std::string> tail = ReadTail(*file->stored_);
+  if (!IsDeviceError(tail.status())) KEEL_RETURN_IF_ERROR(tail.status());
+  file->key_ = SalvageDataKey(tail.value_or(""), *keys);
   if (!file->is_encrypted()) return Open(disk, path);
   return file;
 }

@@ -22,7 +22,8 @@ class DataFile final : public DiskFile {
  public:
   // Opens a plain or an encrypted file. Fails like Disk::Open() or OpenEnvelope().
   static absl::StatusOr<std::unique_ptr<DataFile>> Open(Disk& disk, const std::string& path);
-  // Like Open(), but also opens a file with a damaged envelope if its data key is left. The file is only for reading.
+  // Like Open(), but also opens a log segment with a damaged envelope, if either that or the segment's last bytes
+  // still have the wrapped data key. The file is only for reading.
   static absl::StatusOr<std::unique_ptr<DataFile>> Salvage(Disk& disk, const std::string& path);
   static absl::StatusOr<std::unique_ptr<DataFile>> Create(Disk& disk, const std::string& path);
   // Gives `stored` a new data key without writing anything. The caller must write `envelope` to the start of stored().

@@ -1,7 +1,5 @@
 #include "storage/encryption/envelope.h"
 
-#include <vector>
-
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "base/bytes.h"
@@ -16,7 +14,6 @@ constexpr uint32_t kEnvelopeFormat = 1;
 constexpr size_t kKeyIdAt = kEnvelopeMagic.size() + sizeof kEnvelopeFormat;
 constexpr size_t kWrappedKeyAt = kKeyIdAt + kKeyIdBytes;
 constexpr size_t kEnvelopeCrcAt = kWrappedKeyAt + kWrappedKeyBytes;
-constexpr size_t kSpareKeyAt = kEnvelopeBytes - kWrappedKeyBytes;
 
 absl::Status DamagedEnvelope(const std::string& path) {
   return absl::DataLossError(absl::StrCat(path, ": the block that holds its data key is damaged"));
@@ -30,8 +27,8 @@ std::string EncodeEnvelope(const MasterKey& master, const DataKey& key) {
   bytes += absl::HexStringToBytes(master.id());
   bytes += master.Wrap(key);
   AppendLittleEndian32(Crc32c(bytes), &bytes);
-  bytes.resize(kSpareKeyAt);
-  return bytes + bytes.substr(kWrappedKeyAt, kWrappedKeyBytes);
+  bytes.resize(kEnvelopeBytes);
+  return bytes;
 }
 
 absl::StatusOr<std::string> KeyIdOf(const std::string& path, std::string_view head) {
@@ -54,21 +51,21 @@ absl::StatusOr<std::optional<DataKey>> OpenEnvelope(const std::string& path, std
   if (id.empty()) return std::nullopt;
   const MasterKey* const master = keys.Find(id);
   if (master == nullptr) return MissingKeyError(path, id, keys);
-  std::optional<DataKey> key = master->Unwrap(head.substr(kWrappedKeyAt, kWrappedKeyBytes));
+  std::optional<DataKey> key = master->Unwrap(WrappedKeyOf(head));
   if (!key.has_value()) return DamagedEnvelope(path);
   return key;
 }
 
-std::optional<DataKey> SalvageDataKey(std::string_view head, const Keyring& keys) {
-  if (head.size() < kEnvelopeBytes) return std::nullopt;
-  std::vector<MasterKey> masters = keys.old;
-  if (keys.current.has_value()) masters.push_back(*keys.current);
-  for (const MasterKey& master : masters) {
-    for (const size_t at : {kWrappedKeyAt, kSpareKeyAt}) {
-      if (std::optional<DataKey> key = master.Unwrap(head.substr(at, kWrappedKeyBytes)); key.has_value()) return key;
-    }
+std::string_view WrappedKeyOf(std::string_view head) {
+  return head.size() < kEnvelopeBytes ? std::string_view() : head.substr(kWrappedKeyAt, kWrappedKeyBytes);
+}
+
+std::optional<DataKey> SalvageDataKey(std::string_view wrapped, const Keyring& keys) {
+  if (wrapped.size() != kWrappedKeyBytes) return std::nullopt;
+  for (const MasterKey& master : keys.old) {
+    if (std::optional<DataKey> key = master.Unwrap(wrapped); key.has_value()) return key;
   }
-  return std::nullopt;
+  return keys.current.has_value() ? keys.current->Unwrap(wrapped) : std::nullopt;
 }
 
 absl::Status MissingKeyError(const std::string& path, const std::string& id, const Keyring& keys) {

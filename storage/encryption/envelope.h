@@ -26,8 +26,11 @@ absl::StatusOr<std::string> KeyIdOf(const std::string& path, std::string_view he
 // Returns the data key of such a file, or nullopt if it is plain. Fails like KeyIdOf(), or with MissingKeyError().
 absl::StatusOr<std::optional<DataKey>> OpenEnvelope(const std::string& path, std::string_view head,
                                                     const Keyring& keys);
-// Returns the data key if either copy of it is intact, whatever else is damaged. The key wrap proves that it is right.
-std::optional<DataKey> SalvageDataKey(std::string_view head, const Keyring& keys);
+// Returns the bytes where `head` would have its wrapped data key, whatever else is damaged. They are empty if it is
+// cut.
+std::string_view WrappedKeyOf(std::string_view head);
+// Returns nullopt unless one of `keys` has wrapped these bytes. The key wrap proves that the result is right.
+std::optional<DataKey> SalvageDataKey(std::string_view wrapped, const Keyring& keys);
 
 // The code is kFailedPrecondition, so that a wrong key never starts a repair.
 absl::Status MissingKeyError(const std::string& path, const std::string& id, const Keyring& keys);

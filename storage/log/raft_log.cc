@@ -27,6 +27,9 @@ constexpr uint64_t kReadBytesMax = 1u << 20;
 constexpr size_t kBufferBytesKept = 4u << 20;
 // So much filler follows even the last write of a segment, so that a file that was cut there is known as damaged.
 constexpr uint64_t kSegmentEndBytes = kRecordHeaderBytes;
+// An encrypted segment ends with a copy of its wrapped key, so that one bad block cannot cost all its entries. A write
+// may turn the 4096 bytes behind it into filler, and must stay that far away.
+constexpr uint64_t kKeyCopyRoomBytes = 4096 + kWrappedKeyBytes;
 
 absl::Status SetAside(Disk& disk, const std::string& dir, const std::vector<std::string>& paths) {
   for (const std::string& path : paths) {
@@ -300,11 +303,15 @@ class RaftLogImpl final : public RaftLog {
     DiskFile* const stored = segment->file->stored();
     stored->Expect(DiskFile::Writes::kAtItsEnd);
     KEEL_ASSIGN_OR_RETURN(const uint64_t filled, stored->Size());
+    const uint64_t overhead = envelope.empty() ? 0 : envelope.size() + kKeyCopyRoomBytes;
     const uint64_t size = std::max({filled, std::min(options_.hasty_segment_bytes, options_.segment_bytes),
-                                    envelope.size() + begin.size() + bytes + kSegmentEndBytes});
-    segment->capacity = size - envelope.size();
+                                    overhead + begin.size() + bytes + kSegmentEndBytes});
+    segment->capacity = size - overhead;
     KEEL_RETURN_IF_ERROR(WithRoom(disk_, options_.dir, [&] { return SparePool::WriteFiller(stored, filled, size); }));
-    if (!envelope.empty()) KEEL_RETURN_IF_ERROR(WriteAndSync(stored, 0, envelope));
+    if (!envelope.empty()) {
+      KEEL_RETURN_IF_ERROR(WriteAndSync(stored, 0, envelope));
+      KEEL_RETURN_IF_ERROR(WriteAndSync(stored, size - kWrappedKeyBytes, WrappedKeyOf(envelope)));
+    }
     KEEL_RETURN_IF_ERROR(WriteAndSync(segment->file.get(), 0, begin));
     segment->path = absl::StrCat(options_.dir, "/", SegmentName(next_sequence_));
     KEEL_RETURN_IF_ERROR(WithRoom(disk_, options_.dir, [&] { return disk_.Rename(made_of, segment->path); }));

@@ -42,7 +42,7 @@ class SalvageTest(OutageCase):
         kill(a, b)
         for segment in glob.glob(f"{a.name}/log/0*.log"):
             with open(segment, "r+b") as file:
-                file.write(bytes(512))
+                file.write(bytes(4096))
         a.launch()
         c.launch()
         self.follow_advice(a, c)

@@ -10,6 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "storage/encryption/data_file.h"
 #include "storage/filler.h"
+#include "storage/log/log_runs.h"
 #include "storage/log/raft_log.h"
 #include "storage/log/segment.h"
 #include "tests/support/temp_dir.h"
@@ -44,21 +45,6 @@ TEST(EncryptionFormatTest, TellsAWrongKeyFromDamage) {
     EXPECT_TRUE(absl::IsDataLoss(OpenEnvelope("f", flipped, keys).status())) << at;
     EXPECT_TRUE(absl::IsDataLoss(OpenEnvelope("f", sound.substr(0, at), keys).status())) << at;
   }
-}
-
-TEST(EncryptionFormatTest, SalvagesTheDataKeyFromEitherCopy) {
-  const std::string sound =
-      EncodeEnvelope(RfcKey(), RfcKey().Unwrap(absl::HexStringToBytes(kRfcWrapped)).value_or(DataKey::Generate()));
-  EXPECT_EQ(absl::BytesToHexString(sound.substr(kEnvelopeBytes - kWrappedKeyBytes)), kRfcWrapped);
-  const auto salvaged = [&sound](size_t at, size_t bytes, const MasterKey& master) {
-    const std::string head = std::string(sound).replace(at, bytes, bytes, '\0');
-    const std::optional<DataKey> key = SalvageDataKey(head, {.current = OtherKey(), .old = {master}});
-    return key.has_value() ? absl::BytesToHexString(RfcKey().Wrap(*key)) : "";
-  };
-  EXPECT_EQ(salvaged(0, 512, RfcKey()), kRfcWrapped);
-  EXPECT_EQ(salvaged(60, kEnvelopeBytes - 60, RfcKey()), kRfcWrapped);  // Version 0.3 has written no second copy.
-  EXPECT_EQ(salvaged(0, kEnvelopeBytes - 1, RfcKey()), "");
-  EXPECT_EQ(salvaged(0, 1, OtherKey()), "");
 }
 
 TEST(KeyScopeTest, CoversItsTreeUnderEverySpellingAndNothingElse) {
@@ -110,7 +96,7 @@ class EncryptedLogTest : public testing::Test {
   std::optional<KeyScope> scope_{std::in_place, dir_.path(), Keyring{.current = RfcKey()}};
   FaultyDisk disk_;
   RaftLogOptions options_{
-      .dir = dir_.path(), .segment_bytes = 8192, .spare_work = SpareWork::kByCaller, .disk = &disk_};
+      .dir = dir_.path(), .segment_bytes = 12288, .spare_work = SpareWork::kByCaller, .disk = &disk_};
   std::unique_ptr<RaftLog> log_;
   char letter_ = 'A';
   std::map<std::string, std::map<size_t, std::string>> seen_;
@@ -188,6 +174,33 @@ TEST_F(EncryptedLogTest, AScrubAndAStartFindDamageInEnvelopeAndContent) {
     Store(SegmentName(1), flipped);
     EXPECT_TRUE(absl::IsDataLoss(log_->Scrub(pace))) << at;
     EXPECT_TRUE(absl::IsDataLoss(RaftLog::Open(options_).status())) << at;
+  }
+}
+
+TEST_F(EncryptedLogTest, SalvagesItsEntriesWithEitherCopyOfTheKey) {
+  // The first segment is rewritten under another master key, and the others are filled to their last byte.
+  ASSERT_TRUE(Open().ok() && Append().ok());
+  scope_.emplace(dir_.path(), Keyring{.current = OtherKey(), .old = {RfcKey()}});
+  ASSERT_TRUE(Open().ok());
+  for (int i = 0; i < 300; ++i) ASSERT_TRUE(Append(0).ok());
+  ASSERT_TRUE(Open().ok());
+  log_.reset();
+  scope_.emplace(dir_.path(), Keyring{.current = RfcKey(), .old = {OtherKey()}});
+  for (uint64_t sequence = 1; sequence <= 4; ++sequence) {
+    const std::string name = SegmentName(sequence);
+    const std::string sound = Stored(name);
+    const auto salvaged = [&](size_t head_bytes, size_t tail_bytes) {
+      Store(name, std::string(head_bytes, '\0') + sound.substr(head_bytes, sound.size() - head_bytes - tail_bytes) +
+                      std::string(tail_bytes, '\0'));
+      const std::vector<LogRun> runs = ReadLogRuns(disk_, dir_.path(), raft::Index()).value();
+      size_t entries = 0;
+      for (const LogRun& run : runs) entries += run.entries.size();
+      return entries;
+    };
+    EXPECT_EQ(salvaged(kEnvelopeBytes, 0), 301U) << name;
+    EXPECT_EQ(salvaged(20, kWrappedKeyBytes), 301U) << name;
+    EXPECT_LT(salvaged(kEnvelopeBytes, kWrappedKeyBytes), 301U) << name;
+    Store(name, sound);
   }
 }
 
