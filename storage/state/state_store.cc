@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/status_macros.h"
 #include "storage/state/apply_batch_impl.h"
+#include "storage/state/beginning.h"
 #include "storage/state/compaction.h"
 #include "storage/state/generation.h"
 #include "storage/state/history.h"
@@ -17,17 +18,6 @@
 
 namespace keel::storage {
 namespace {
-
-// Of a state that a cluster begins with: the same for all who have it out of the same backup in the same way, by any
-// version. Never 0.
-uint64_t FingerprintOf(const StatePoint& point) {
-  RunningHash hash(point.hash);
-  for (const uint64_t number : {point.applied.index, point.applied.term, static_cast<uint64_t>(point.current.value()),
-                                static_cast<uint64_t>(point.compact.value())}) {
-    hash.Add('b', EncodeNumber(number));
-  }
-  return std::max<uint64_t>(hash.value(), 1);
-}
 
 class StateStoreImpl final : public StateStore {
  public:

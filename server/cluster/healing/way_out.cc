@@ -6,7 +6,9 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "server/cluster/founding/founder.h"
 #include "server/cluster/peer/ancestry.h"
+#include "storage/state/beginning.h"
 
 namespace keel::server {
 namespace {
@@ -280,7 +282,10 @@ std::string HowToUseLog(const joining::Standing& member) {
   if (member.resumes_after() != 0) {
     absl::StrAppend(&how, "writes behind the damage, if the backup or archive reaches entry ", member.resumes_after());
   } else if (member.log_start() <= 1) {
-    absl::StrAppend(&how, "writes up to entry ", member.last_index(), ", also without a backup");
+    absl::StrAppend(&how, "writes up to entry ", member.last_index(),
+                    HaveSameOrigin(member.founding_id(), storage::EmptyBeginning())
+                        ? ", also without a backup"
+                        : ", if you have a backup, or the data from which the cluster was restored or imported");
   } else {
     absl::StrAppend(&how, "writes up to entry ", member.last_index(), ", if the backup or archive reaches entry ",
                     member.log_start());

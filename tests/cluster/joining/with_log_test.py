@@ -16,9 +16,13 @@ def lose_states(*members):
         shutil.rmtree(f"{member.name}/state")
 
 
+def founding_flags(member):
+    return [f"--{name}={value}" for name, value in member.settings.items() if name == "name" or name.startswith("initial-")]
+
+
 def restore(member, *words, log):
     """Restores into NAME.restored, which becomes the member's data directory if that succeeds."""
-    flags = [f"--{name}={value}" for name, value in member.settings.items() if name == "name" or name.startswith("initial-")]
+    flags = founding_flags(member)
     if "join" in member.settings:
         flags.append(f"--initial-cluster={member.settings['name']}={member.peer_url}")
     done = run(KEELCTL, *words, *flags, f"--with-log={log}", f"--data-dir={member.name}.restored", "--advance-revision")
@@ -90,6 +94,19 @@ class WithLogTest(OutageCase):
         lose_states(a)
         self.assertIn("a member that the backup knows", restore(a, "snapshot", "restore", "older", log=a.name))
         self.assertIn("restored 2 keys", restore(a, "snapshot", "restore", "backup", log=a.name))
+
+    def test_an_imported_cluster_goes_on_from_the_file_of_etcd(self):
+        source, a = self.static(1)[0], self.static(1)[0]
+        self.put(*self.launch(source), "early")
+        source.do("snapshot", "save", "backup")
+        source.do("snapshot", "export-etcd", "backup", "etcd.db")
+        source.do("snapshot", "import-etcd", "etcd.db", f"--data-dir={a.name}", *founding_flags(a))
+        self.put(*self.launch(a))
+        lose_states(a)
+        a.launch()
+        self.advice("--with-log .* the data from which the cluster was restored or imported", a)
+        kill(a)
+        self.assertIn("restored 2 keys", restore(a, "snapshot", "restore", "etcd.db", log=a.name))
 
     def test_damage_in_the_log_is_reported_and_a_backup_bridges_it(self):
         a, b, c = self.launch(*self.static(3))
