@@ -198,8 +198,12 @@ class ServerImpl final : public Server {
   ~ServerImpl() override { Stop(); }
 
   absl::Status Start() {
-    KEEL_RETURN_IF_ERROR(ExpandShorthands(&config_));
-    KEEL_RETURN_IF_ERROR(config_.Validate());
+    absl::Status valid = ExpandShorthands(&config_);
+    if (valid.ok()) valid = config_.Validate();
+    if (!valid.ok()) {
+      SpendForce(config_);
+      return valid;
+    }
     LogStart(config_);
     const bool holds_force = ClaimForce(config_);
     KEEL_RETURN_IF_ERROR(CheckFreeDescriptors());

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "base/did_you_mean.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
@@ -160,6 +161,17 @@ absl::StatusOr<ConfigFile> ReadConfigFile(const std::string& path) {
   const absl::StatusOr<std::string> text = ReadSmallFile(path, /*bytes_max=*/16u << 20);
   if (!text.ok()) return absl::NotFoundError("cannot be read: " + WhyUnreadable(text.status()));
   return ParseConfigFile(*text);
+}
+
+ConfigFile SalvageConfigFile(const std::string& path) {
+  if (absl::StatusOr<ConfigFile> whole = ReadConfigFile(path); whole.ok()) return *std::move(whole);
+  const std::string text = DecodeTextFile(ReadSmallFile(path).value_or("")).value_or("");
+  ConfigFile file;
+  for (const absl::string_view line : absl::StrSplit(text, absl::ByAnyChar("\r\n,{}"), absl::SkipWhitespace())) {
+    const ConfigFile part = ParseConfigFile(ToStd(absl::StripAsciiWhitespace(line))).value_or(ConfigFile());
+    file.settings.insert(file.settings.end(), part.settings.begin(), part.settings.end());
+  }
+  return file;
 }
 
 }  // namespace keel::keeld

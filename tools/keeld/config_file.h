@@ -27,4 +27,7 @@ absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text);
 // Reads the file first. kNotFound: it cannot be read.
 absl::StatusOr<ConfigFile> ReadConfigFile(const std::string& path);
 
+// Like ReadConfigFile(), but a file with an error gives the settings of those lines that are valid by themselves.
+ConfigFile SalvageConfigFile(const std::string& path);
+
 }  // namespace keel::keeld

@@ -253,6 +253,17 @@ absl::Status ApplyFile(const std::string& path, CommandLine* line) {
   return absl::OkStatus();
 }
 
+// Like SplitFlags(), but passes over what is no flag.
+std::vector<Given> SalvageFlags(const std::vector<std::string>& args, CommandLine::Action* action) {
+  std::vector<Given> given;
+  for (size_t i = 0; i < args.size(); ++i) {
+    absl::StatusOr<std::vector<Given>> split = SplitFlags({args[i]}, action);
+    if (!split.ok() && i + 1 < args.size()) split = SplitFlags({args[i], args[i + 1]}, action);
+    if (split.ok()) given.insert(given.end(), split->begin(), split->end());
+  }
+  return given;
+}
+
 }  // namespace
 
 absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& args, const Environment& environment) {
@@ -288,6 +299,21 @@ bool AsksForCheck(const std::vector<std::string>& args) {
   CommandLine::Action action = CommandLine::Action::kRun;
   (void)SplitFlags(args, &action);
   return action == CommandLine::Action::kCheck;
+}
+
+std::optional<server::Config> SalvageConfig(const std::vector<std::string>& args, const Environment& environment) {
+  CommandLine line;
+  std::vector<Given> given = SalvageFlags(args, &line.action);
+  if (line.action != CommandLine::Action::kRun) return std::nullopt;
+  if (const std::string path = ConfigFilePath(given, environment); !path.empty()) {
+    std::erase_if(given, [](const Given& each) { return each.flag->name != "drill"; });
+    for (const auto& [name, value] : SalvageConfigFile(path).settings) given.push_back({FindFlag(name), name, value});
+  } else {
+    ApplyDefaults(environment, given, &line).IgnoreError();
+    for (const auto& [name, value] : environment) ApplyEnvironment({{name, value}}, {}, &line).IgnoreError();
+  }
+  for (const Given& setting : given) Apply(setting, "", absl::StatusCode::kInvalidArgument, &line).IgnoreError();
+  return line.config;
 }
 
 Environment CurrentEnvironment() {

@@ -8,6 +8,7 @@
 //   --config-file, or ETCD_CONFIG_FILE, replaces all other flags and variables by a file.
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -35,6 +36,10 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
 
 // Whether `args` ask for a check only, whatever else is wrong with them.
 bool AsksForCheck(const std::vector<std::string>& args);
+
+// Returns the settings that can be read although ParseCommandLine() fails, and leaves the others out. Returns nullopt if
+// `args` ask for something else than a start.
+std::optional<server::Config> SalvageConfig(const std::vector<std::string>& args, const Environment& environment);
 
 // The process's own environment.
 Environment CurrentEnvironment();

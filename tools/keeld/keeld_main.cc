@@ -22,6 +22,7 @@
 #include "server/member/member_archive.h"
 #include "server/member/server.h"
 #include "server/member/start/drill_copy.h"
+#include "server/member/start/force_claim.h"
 #include "server/member/start_check.h"
 #include "storage/volume_pin.h"
 #include "tools/keeld/flags.h"
@@ -155,7 +156,10 @@ int Run(CommandLine line) {
                                          .format = line.config.log_format,
                                          .outputs = line.config.log_outputs,
                                          .rotation = line.config.log_rotation});
-  if (!log.ok()) return Fail("cannot open the log output", log);
+  if (!log.ok()) {
+    server::SpendForce(line.config);
+    return Fail("cannot open the log output", log);
+  }
   for (const std::string& warning : line.warnings) KEEL_LOG_WARN(warning);
   if (!line.config.archive_command.empty())
     WarnIfWorldReadable(line.file, "archive-command, and any credentials in it");
@@ -205,6 +209,10 @@ int Main(int argc, char** argv) {
   const std::vector<std::string> args(argv + 1, argv + argc);
   auto line = ParseCommandLine(args, CurrentEnvironment());
   if (!line.ok()) {
+    if (const std::optional<server::Config> salvaged = SalvageConfig(args, CurrentEnvironment())) {
+      server::SpendForce(*salvaged);
+      FlushLog();
+    }
     if (!absl::IsInvalidArgument(line.status())) {
       return AsksForCheck(args) ? Refuse(line.status()) : Fail("cannot read the configuration", line.status());
     }

@@ -34,4 +34,11 @@ bool ClaimForce(const Config& config) {
   return forces && !was_forced && (is_noted || is_recorded);
 }
 
+void SpendForce(Config config) {
+  if (!config.force_new_cluster || config.drill) return;
+  if (config.data_dir.empty()) config.data_dir = config.name + ".keel";
+  if (ClaimForce(config))
+    KEEL_LOG_WARN("this failed start has used --force-new-cluster up; to use it again, start once without it");
+}
+
 }  // namespace keel::server

@@ -11,4 +11,7 @@ namespace keel::server {
 // last start had not, and one of the two was written. It notes nothing while another process uses the directory.
 bool ClaimForce(const Config& config);
 
+// Uses the flag up for a start whose settings are refused, so `config` need not be valid or complete.
+void SpendForce(Config config);
+
 }  // namespace keel::server

@@ -277,6 +277,24 @@ class ConsentTest(OutageCase):
             member.launch()
         self.assertTrue(self.has(c) and self.has(c, "EARLY"))
 
+    def test_force_new_cluster_is_spent_by_a_start_whose_settings_are_refused(self):
+        (a,) = self.launch(*self.static(1))
+        forced = [*a.argv(), "--force-new-cluster"]
+        settings = "".join(f"{name}: {value}\n" for name, value in a.settings.items())
+        write("broken.yaml", f"log-level: [info\n{settings}force-new-cluster: true\n")
+        write("refused.yaml", f"quota-backend-bytes: much\n{settings}force-new-cluster: true\n")
+        program = a.argv()[0]
+        for argv in ([program, "--misspelt", "value", *forced[1:]], [*forced, "--quota-backend-bytes=much"], [*forced, "--audit-reads"],
+                     [*forced, "--certs-dir=late"], [*forced, "--log-outputs=/dev/null/log"], [program, "--config-file=broken.yaml"],
+                     [program, "--config-file", "refused.yaml"], ["env", "ETCD_FORCE_NEW_CLUSTER=true", *a.argv(), "--misspelt"]):
+            with self.subTest(argv=argv):
+                a.stop()
+                for other_purpose in "--check", "--drill":
+                    self.assertNotIn("has used --force-new-cluster up", run(*argv, other_purpose).text)
+                self.assertIn("has used --force-new-cluster up", run(*argv).text)
+                self.assertIn("the last start had it too", run(*argv).text)
+            self.launch(a)
+
     def test_force_new_cluster_is_spent_by_a_start_that_fails(self):
         c, a, *others = self.launch(*self.static(4))
         port = c.settings["listen-client-urls"]
@@ -286,6 +304,10 @@ class ConsentTest(OutageCase):
             self.refuses(c, "already in use")
             c.set(f"--listen-client-urls={port}")
             self.put(a, "first")
+
+        def fail_at_a_flag():
+            self.assertIn("flag provided but not defined", run(*c.argv(), "--misspelt").text)
+            self.put(a, "fourth")
 
         def fail_beside_a_newer_log():
             self.put(a, "second")
@@ -299,7 +321,7 @@ class ConsentTest(OutageCase):
             os.rename("late", c.name)
             self.put(a, "third")
 
-        for fail, key in (fail_at_a_port, "first"), (fail_beside_a_newer_log, "second"), (fail_without_the_directory, "third"):
+        for fail, key in (fail_at_a_port, "first"), (fail_beside_a_newer_log, "second"), (fail_without_the_directory, "third"), (fail_at_a_flag, "fourth"):
             c.stop()
             c.set("--force-new-cluster")
             fail()
