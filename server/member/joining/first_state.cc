@@ -119,7 +119,10 @@ absl::Status PrepareFirstState(const Config& config, const Survey& others, std::
     KEEL_RETURN_IF_ERROR(CheckMayBeginEmpty(config));
     return CheckOthersMayBeginEmpty(config, others);
   }
-  KEEL_RETURN_IF_ERROR(CheckIsBestSource(config.restore_from, others));
+  const joining::RestoreSource source = DescribeRestoreSource(config.restore_from);
+  KEEL_RETURN_IF_ERROR(CheckIsBestSource(config.restore_from, source, others));
+  // An archive has kept up with the cluster, but a backup has not.
+  if (source.backup_id() != 0) KEEL_RETURN_IF_ERROR(CheckMayRestoreAgain(config));
   std::error_code ignored;
   std::filesystem::remove_all(RestoreWorkDir(config.data_dir), ignored);  // A crash may have left a partial copy.
   KEEL_LOG_INFO("restoring the cluster", {{"restore-from", config.restore_from}});

@@ -47,8 +47,7 @@ joining::RestoreSource DescribeRestoreSource(const std::string& place) {
   return source;
 }
 
-absl::Status CheckIsBestSource(const std::string& place, const Survey& others) {
-  const joining::RestoreSource own = DescribeRestoreSource(place);
+absl::Status CheckIsBestSource(const std::string& place, const joining::RestoreSource& own, const Survey& others) {
   if (own.backup_id() == 0 && own.archive_revision() == 0) return absl::OkStatus();  // The restore says what is wrong.
   for (const joining::Standing& other : others.answers) {
     const joining::RestoreSource& theirs = other.restore_source();

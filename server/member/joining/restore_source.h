@@ -12,8 +12,8 @@ namespace keel::server {
 // Sets no field if `place` is empty or has nothing to load. It may block for long.
 joining::RestoreSource DescribeRestoreSource(const std::string& place);
 
-// Fails if one of the `others` has another backup than `place`, or an archive that reaches further. A backup does not
-// say how new it is until it is unpacked, so the operator has to compare different ones.
-absl::Status CheckIsBestSource(const std::string& place, const Survey& others);
+// Fails if one of the `others` has another backup than `own`, which is at `place`, or an archive that reaches further.
+// A backup does not say how new it is until it is unpacked, so the operator has to compare different ones.
+absl::Status CheckIsBestSource(const std::string& place, const joining::RestoreSource& own, const Survey& others);
 
 }  // namespace keel::server

@@ -1,6 +1,7 @@
 """What any member knows of an earlier cluster keeps empty members from passing over its writes (docs/joining.md)."""
 
 import os
+import pathlib
 import re
 import shutil
 
@@ -144,6 +145,26 @@ class ArchivesTest(OutageCase):
             lose(a)
             self.put(*self.launch(a))
         self.advice("gone back .* had served revision", a)
+
+    def test_a_leftover_flag_restores_no_backup_onto_a_replaced_disk(self):
+        (a,) = self.launch(*self.members(1, size=1))
+        self.put(a)
+        a.do("snapshot", "save", "backup")
+        lose(a)
+        a.set("--restore-from=backup")
+        self.put(*self.launch(a), "later")
+        a.stop()
+        lose(a)
+        # A new disk differs from the former one only in the id of its file system, so the test changes the note's.
+        notes = pathlib.Path(os.environ.get("CACHE_DIRECTORY", f"/var/tmp/keel-{os.geteuid()}")).glob("*.volume")
+        (note,) = [each for each in notes if f'"{os.path.abspath(a.name)}/"' in each.read_text()]
+        note.write_text(note.read_text().replace(f" {os.statvfs('.').f_fsid} ", " 1 "))
+        a.launch()
+        self.says(a, "--restore-from is left over")
+        self.assertIn(f"remove {note} to restore this one", a.log())
+        note.unlink()
+        self.wait(lambda: a.probe("/health") == 200)
+        self.assertTrue(self.has(a))
 
     def test_a_leftover_consent_and_another_cluster_id_found_nothing(self):
         a, b, _ = members = self.static(3, "--form-empty")
