@@ -118,7 +118,7 @@ class StartRules {
     if (now_.has_had_data && !now_.record.has_left()) {
       return {kWait, "the data directory has disappeared; mount it again, or restart the member to begin without it"};
     }
-    if (flags_.joins) return {kApply};
+    if (flags_.joins) return now_.first_data.has_value() ? Form(*now_.first_data) : Decision{kApply};
     const Standing* const newest = NewestList(survey_);
     if (newest == nullptr && flags_.expects_cluster) {
       return {.step = kRefuse,
@@ -147,6 +147,15 @@ class StartRules {
     // The only initial member would found its cluster again without asking anybody.
     const bool is_listed = std::ranges::count(newest->members(), flags_.member_id, &Standing::Member::id) > 0;
     return is_meant && !is_listed ? Decision{kRetire} : Found();
+  }
+  Decision Form(const FirstData& data) const {
+    const std::optional<std::string> cause = WhyNotBegin(own_, data, flags_.forms_empty, survey_);
+    if (!cause.has_value()) return {kFound};
+    return {.step = kWait,
+            .reason = data.restore_from.empty()
+                          ? "an archive or a backup may hold the cluster's writes, so it needs --restore-from"
+                          : kNotRestored,
+            .cause = *cause};
   }
   Decision Found() const {
     const auto is_member = [this](const Standing& other) {

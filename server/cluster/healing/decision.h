@@ -10,6 +10,7 @@
 #include <vector>
 #include "absl/status/status.h"
 #include "proto/joining.pb.h"
+#include "server/cluster/healing/forming.h"
 #include "server/cluster/healing/standing.h"
 
 namespace keel::server {
@@ -41,6 +42,7 @@ struct Situation {
   bool reads_archive = false;     // The starting member is still looking whether its archive shows a later run.
   bool is_archived = false;       // The directory is empty, and the archive has files of the cluster of the flags.
   std::set<std::string> former_peers = {};  // The directory is empty. These may have its data, and the flags omit them.
+  std::optional<FirstData> first_data = {};  // With --join, the others have agreed that this member forms the cluster.
   bool has_no_peers = false;
   std::string shared_address;  // A URL of this drill whose port is that of an original member.
   bool has_had_data = false;   // This process has seen a member in the directory.
@@ -61,7 +63,7 @@ struct Decision {
     kCopyState,     // Replace the state by that of one of `donors`.
     kTakeSeat,      // Let a drill's copy of a removed member stand for a voter that is left.
     kApply,         // Form or join a cluster by the rules of Applicant.
-    kFound,         // Begin as a member of --initial-cluster.
+    kFound,         // Begin as a member of --initial-cluster, or with `first_data` as the only member.
     kEnter,         // Begin as the member that was added at this address.
     kRun,
     kRepair,   // Set the damaged parts aside, and run without a vote until the leader has replaced them.
@@ -79,6 +81,7 @@ struct Decision {
   // For kRun: the cluster goes on from older copies, so the member owes the unasked rollback with this id. Zero stands
   // for a new id.
   std::optional<uint64_t> unasked_rollback = {};
+  std::string cause = {};  // For kWait: the log has this in place of `reason`, if it is set. It may name files.
 };
 
 Decision Decide(const Situation& situation, const Survey& survey);

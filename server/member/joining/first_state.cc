@@ -19,47 +19,6 @@ absl::StatusOr<archive::Catalog> ListArchive(const std::string& place, archive::
   return archive::ScanArchive(place, [depth](const archive::FileName&) { return depth; });
 }
 
-absl::Status CheckMayBeginEmpty(const Config& config) {
-  if (config.archive_dir.empty() || MayFormEmpty(config)) return absl::OkStatus();
-  const absl::StatusOr<archive::Catalog> catalog = ListArchive(config.archive_dir, archive::Checked::kName);
-  if (absl::IsNotFound(catalog.status()) || (catalog.ok() && catalog->histories.empty())) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "all members are empty, but the archive ",
-      catalog.ok() ? "holds an earlier cluster" : absl::StrCat("cannot be checked (", catalog.status().message(), ")"),
-      "; restart the members with --restore-from=", config.archive_dir,
-      ", or with --form-empty to begin without data"));
-}
-
-absl::Status CheckOthersMayBeginEmpty(const Config& config, const Survey& others) {
-  for (const joining::Standing& other : others.answers) {
-    if (!other.restores() && (!other.archive_is_in_use() || MayFormEmpty(config))) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("all members are empty, but ", other.name(),
-                     other.restores() ? " has --restore-from"
-                                      : " has an --archive-dir that holds an earlier cluster or cannot be checked",
-                     "; make that data available to ", config.name, " and restart it with --restore-from, or ",
-                     other.restores() ? "remove the flag" : "use --form-empty", " to begin without data"));
-  }
-  return absl::OkStatus();
-}
-
-// Returns the highest revision in the members' archives. An archive that cannot be read counts as empty, because its
-// loss may be the reason for restoring a backup. Fails if this member's archive is to be restored, and another has
-// more.
-absl::StatusOr<int64_t> ArchivedRevision(const Config& config, const Survey& others) {
-  const auto furthest = std::ranges::max_element(others.answers, {}, &joining::Standing::archived_revision);
-  const int64_t theirs = furthest != others.answers.end() ? furthest->archived_revision() : 0;
-  const bool restores_own = config.archive_dir == config.restore_from;
-  if (config.archive_dir.empty() || (restores_own && theirs == 0)) return theirs;
-  const int64_t own = FindArchiveReach({.place = config.archive_dir}).value_or(ArchiveReach()).revision;
-  if (!restores_own) return std::max(own, theirs);
-  if (own >= theirs) return 0;
-  return absl::FailedPreconditionError(
-      absl::StrCat("--restore-from reaches revision ", own, ", but the --archive-dir of ", furthest->name(),
-                   " reaches ", theirs, "; copy its files into ", config.restore_from, ", or restart ",
-                   furthest->name(), " with another --archive-dir to give them up"));
-}
-
 absl::Time BeginOfHistory(const archive::History& history) {
   absl::Time begin = absl::InfiniteFuture();
   for (const archive::ArchiveFile& file : history.files) {
@@ -114,15 +73,25 @@ void WarnOfUnusableRestore(const Config& config) {
   }
 }
 
-absl::Status PrepareFirstState(const Config& config, const Survey& others, std::string* gone_back) {
-  if (config.restore_from.empty()) {
-    KEEL_RETURN_IF_ERROR(CheckMayBeginEmpty(config));
-    return CheckOthersMayBeginEmpty(config, others);
+FirstData LookAtFirstData(const Config& config) {
+  FirstData data{.archive_dir = config.archive_dir, .restore_from = config.restore_from};
+  if (!config.restore_from.empty()) {
+    data.source = DescribeRestoreSource(config.restore_from);
+    data.spent_note = FindNoteOfReplacedDisk(config);
+    if (config.archive_dir == config.restore_from) {
+      data.archived_revision = data.source.archive_revision();
+    } else if (!config.archive_dir.empty()) {
+      data.archived_revision = FindArchiveReach({.place = config.archive_dir}).value_or(ArchiveReach()).revision;
+    }
+  } else if (!config.archive_dir.empty() && !MayFormEmpty(config)) {
+    const absl::StatusOr<archive::Catalog> catalog = ListArchive(config.archive_dir, archive::Checked::kName);
+    data.has_archived_files = catalog.ok() && !catalog->histories.empty();
+    if (!absl::IsNotFound(catalog.status())) data.archive_error = std::string(catalog.status().message());
   }
-  const joining::RestoreSource source = DescribeRestoreSource(config.restore_from);
-  KEEL_RETURN_IF_ERROR(CheckIsBestSource(config.restore_from, source, others));
-  // An archive has kept up with the cluster, but a backup has not.
-  if (source.backup_id() != 0) KEEL_RETURN_IF_ERROR(CheckMayRestoreAgain(config));
+  return data;
+}
+
+absl::Status RestoreFirstState(const Config& config, int64_t archived_revision, std::string* gone_back) {
   std::error_code ignored;
   std::filesystem::remove_all(RestoreWorkDir(config.data_dir), ignored);  // A crash may have left a partial copy.
   KEEL_LOG_INFO("restoring the cluster", {{"restore-from", config.restore_from}});
@@ -133,7 +102,7 @@ absl::Status PrepareFirstState(const Config& config, const Survey& others, std::
                          .initial_cluster_token = config.initial_cluster_token,
                          .initial_advertise_peer_urls = config.initial_advertise_peer_urls,
                          .advances_revision = true};
-  KEEL_ASSIGN_OR_RETURN(options.archived_revision, ArchivedRevision(config, others));
+  options.archived_revision = archived_revision;
   options.identity_files = config.restore_identity;
   KEEL_ASSIGN_OR_RETURN(options.keys, LoadKeys(config.encryption));
   const absl::StatusOr<Restored> restored = RestoreSource(options);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
-#include "absl/strings/str_cat.h"
 #include "base/bytes.h"
 #include "base/sha256.h"
 #include "server/member/start/archive_reach.h"
@@ -45,27 +44,6 @@ joining::RestoreSource DescribeRestoreSource(const std::string& place) {
     if (const std::string ends = ReadEndsOfBackup(place); !ends.empty()) source.set_backup_id(BackupIdOf(ends));
   }
   return source;
-}
-
-absl::Status CheckIsBestSource(const std::string& place, const joining::RestoreSource& own, const Survey& others) {
-  if (own.backup_id() == 0 && own.archive_revision() == 0) return absl::OkStatus();  // The restore says what is wrong.
-  for (const joining::Standing& other : others.answers) {
-    const joining::RestoreSource& theirs = other.restore_source();
-    if (theirs.backup_id() == 0 && theirs.archive_revision() == 0) continue;
-    if (theirs.backup_id() != own.backup_id()) {
-      return absl::FailedPreconditionError(absl::StrCat("the --restore-from of ", other.name(),
-                                                        " is not the same backup as ", place,
-                                                        "; compare them with `keelctl snapshot status` or `keelctl "
-                                                        "archive status`, and give all members the newest"));
-    }
-    if (theirs.archive_revision() > own.archive_revision()) {
-      return absl::FailedPreconditionError(absl::StrCat("--restore-from reaches revision ", own.archive_revision(),
-                                                        ", but that of ", other.name(), " reaches ",
-                                                        theirs.archive_revision(), "; copy its files into ", place,
-                                                        ", or restart it without the flag to give them up"));
-    }
-  }
-  return absl::OkStatus();
 }
 
 }  // namespace keel::server

@@ -323,14 +323,23 @@ class Lobby {
       return absl::OkStatus();
     }
 
+    return Form(situation, survey);
+  }
+
+  // `survey` has the members that have agreed to it.
+  absl::Status Form(Situation situation, const Survey& survey) {
     config_.initial_cluster_token = absl::StrCat(Random::EntropySeed());  // The cluster id follows from it.
     data_.Close();
-    const absl::Status prepared = PrepareFirstState(config_, survey, &gone_back_);
-    if (prepared.ok()) return config_.restore_from.empty() ? Finish(data_.Create(std::nullopt)) : prepared;
-    const char* const reason = config_.restore_from.empty()
-                                   ? "an archive or a backup may hold the cluster's writes, so it needs --restore-from"
-                                   : "the member has not loaded the data of --restore-from";
-    KEEL_RETURN_IF_ERROR(Wait(situation, reason, prepared.message()));
+    const FirstData& found = situation.first_data.emplace(LookAtFirstData(config_));
+    if (const Decision decision = Decide(situation, survey); decision.step != kFound) {
+      KEEL_RETURN_IF_ERROR(Wait(situation, decision.reason, decision.cause));
+    } else if (config_.restore_from.empty()) {
+      return Finish(data_.Create(std::nullopt));
+    } else {
+      const absl::Status restored = RestoreFirstState(config_, RevisionLeftInArchives(found, survey), &gone_back_);
+      if (restored.ok()) return restored;
+      KEEL_RETURN_IF_ERROR(Wait(situation, kNotRestored, restored.message()));
+    }
     absl::SleepFor(kPauseAfterFailure);
     keeps_reason_until_ = Clock::Real().Now() + kPauseAfterFailure;
     absl::MutexLock lock(&mu_);

@@ -164,16 +164,11 @@ bool MayFormEmpty(const Config& config) {
   return config.form_empty && HasFreshConsent(config, ReadVolumeNote(config).value_or(VolumeNote()));
 }
 
-absl::Status CheckMayRestoreAgain(const Config& config) {
+std::string FindNoteOfReplacedDisk(const Config& config) {
   const std::optional<VolumeNote> note = ReadVolumeNote(config);
   const std::optional<VolumePlace> now = FindVolumePlace(config.data_dir);
-  if (!note.has_value() || HasFreshConsent(config, *note) || !now.has_value() ||
-      now->file_system == note->places[0].file_system)
-    return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "--restore-from is left over: ", config.name, " has served with it until revision ", note->restored_revision,
-      ", on a disk that has been replaced since; name the newest backup, or remove ", note->path,
-      " to restore this one"));
+  if (!note.has_value() || !now.has_value() || HasFreshConsent(config, *note)) return "";
+  return now->file_system != note->places[0].file_system ? note->path : "";
 }
 
 void WarnOfSpentConsent(const Config& config) {

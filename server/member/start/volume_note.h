@@ -53,9 +53,9 @@ bool NoteForce(const Config& config);
 std::set<std::string> FormerPeers(const Config& config);
 // Returns true if the member has --form-empty, and has not served with that flag in its last run.
 bool MayFormEmpty(const Config& config);
-// Fails if the member has served with this --restore-from, and its disk has been replaced since. An operator who only
-// deletes or moves the directory, as scripts do, asks for the restore again.
-absl::Status CheckMayRestoreAgain(const Config& config);
+// Returns the note's path if the member has served with this --restore-from, and its disk has been replaced since, or
+// else an empty string. An operator who only deletes or moves the directory, as scripts do, asks for the restore again.
+std::string FindNoteOfReplacedDisk(const Config& config);
 // Logs how to go on if FormerPeers() or MayFormEmpty() ignores a flag of an empty member.
 void WarnOfSpentConsent(const Config& config);
 

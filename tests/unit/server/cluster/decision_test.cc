@@ -69,6 +69,50 @@ TEST_F(DecisionTest, AForcedStartPassesOverNoMissingLogAndNoFounding) {
   EXPECT_EQ(Next(), kRun);
 }
 
+TEST_F(DecisionTest, AMemberFormsAnEmptyClusterOnlyIfNobodyKnowsOfData) {
+  now_ = {.flags = {.joins = true}};
+  joining::Standing& other = survey_.answers.emplace_back();
+  EXPECT_EQ(Next(), kApply);
+  FirstData& data = now_.first_data.emplace(FirstData{.archive_dir = "archive", .restore_from = ""});
+  EXPECT_EQ(Next(), kFound);
+  data.archive_error = "no rights";
+  EXPECT_THAT(Decide(now_, survey_).cause, ::testing::HasSubstr("cannot be checked (no rights)"));
+  data.archive_error.clear();
+  data.has_archived_files = true;
+  EXPECT_EQ(Next(), kWait);
+  data.has_archived_files = false;
+  other.set_archive_is_in_use(true);
+  EXPECT_EQ(Next(), kWait);
+  now_.flags.forms_empty = data.has_archived_files = true;
+  EXPECT_EQ(Next(), kFound);
+  other.set_restores(true);
+  EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(DecisionTest, AMemberRestoresNothingThatAnotherSourceMayOutdo) {
+  now_ = {.flags = {.joins = true}};
+  joining::Standing& other = survey_.answers.emplace_back();
+  FirstData& data = now_.first_data.emplace(FirstData{.archive_dir = "archive", .restore_from = "backup"});
+  data.source.set_backup_id(1);
+  other.set_archived_revision(20);
+  EXPECT_EQ(Next(), kFound);
+  EXPECT_EQ(RevisionLeftInArchives(data, survey_), 20);
+  other.mutable_restore_source()->set_backup_id(3);
+  EXPECT_EQ(Next(), kWait);
+  other.clear_restore_source();
+  data.spent_note = "note";
+  EXPECT_EQ(Next(), kWait);
+
+  data.restore_from = data.archive_dir;
+  data.source.Clear();
+  data.source.set_archive_revision(data.archived_revision = 19);
+  EXPECT_EQ(Next(), kWait);
+  data.source.set_archive_revision(data.archived_revision = 20);
+  EXPECT_EQ(Next(), kFound);
+  other.mutable_restore_source()->set_archive_revision(21);
+  EXPECT_EQ(Next(), kWait);
+}
+
 TEST_F(DecisionTest, OnlyTheStartThatHasClaimedTheFlagIsForced) {
   now_.flags.forces = true;
   Answers(2).set_last_index(11);
