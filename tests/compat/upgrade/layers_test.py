@@ -3,7 +3,7 @@
 import json
 
 from ensemble import Member, ZooKeeperCase
-from harness import KEELCTL, RELEASES, SOURCE, eventually, must, read
+from harness import KEELCTL, RELEASES, SOURCE, eventually, must, read, released
 
 KEY = "--encryption-key-file=layers.key"
 
@@ -43,6 +43,20 @@ class LayersTest(ZooKeeperCase):
 
     def test_the_directory_opens_whole(self):
         self.assert_answers("layers")
+
+    def test_the_release_opens_the_directory_again(self):
+        programs = self.server.program, released("keeld", "0.3")
+        self.server.set("--data-dir=layers")
+        for starts, program in enumerate(programs * 2, 1):
+            self.server.program = program
+            self.assertTrue(self.server.start(), self.server.log())
+            eventually(lambda starts=starts: self.server.ctl("put", f"/start/{starts}", "").returncode == 0)
+            self.assertEqual(len(self.server.do("get", "--prefix", "--keys-only", "/start/").split()), starts)
+            self.assertNotRegex(self.server.log(), "damage|torn")
+            if program == programs[0]:
+                self.server.do("downgrade", "enable", "0.3")
+                eventually(lambda: "ready to be downgraded" in self.server.do("upgrade", "status"))
+            self.server.stop()
 
     def test_the_archive_is_restored_whole(self):
         peer = self.server.peer_url
