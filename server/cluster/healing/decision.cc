@@ -416,7 +416,8 @@ class StartRules {
       return Decision{kMarkOutdated, witness->caller_is_outdated()};
     }
     if (AsksToRecover() && IsLastResort()) return std::nullopt;
-    return flags_.joins ? JoinAnew("the data directory is an older copy") : Decision{kRefuse, now_.damage};
+    if (flags_.joins) return JoinAnew("the data directory is an older copy");
+    return Decision{kRefuse, "start this member on its latest directory, unless that is lost; " + now_.damage};
   }
 
   Verdict Repair() const {
