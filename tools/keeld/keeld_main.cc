@@ -17,6 +17,7 @@
 #include "absl/synchronization/mutex.h"
 #include "base/descriptor_limit.h"
 #include "base/log.h"
+#include "base/status_macros.h"
 #include "certificate/pair_files.h"
 #include "server/member/bootstrap.h"
 #include "server/member/member_archive.h"
@@ -174,6 +175,8 @@ int Run(CommandLine line) {
     auto copy = server::DrillCopy::Make(line.config);
     if (!copy.ok()) return Fail("cannot start the member", copy.status());
     drill = *std::move(copy);
+    KEEL_LOG_WARN("this is a drill: it serves a temporary copy of the data, and its writes end with the process",
+                  {{"source", line.config.data_dir}, {"copy", drill->data_dir()}});
     line.config.data_dir = drill->data_dir();
   }
   while (true) {
@@ -191,9 +194,16 @@ int Refuse(const absl::Status& status) {
   return kExitFailure;
 }
 
+// A drill is checked on its copy, as it would be started.
+absl::Status CheckDrill(server::Config config) {
+  KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<server::DrillCopy> copy, server::DrillCopy::Make(config));
+  config.data_dir = copy->data_dir();
+  return server::CheckStart(std::move(config));
+}
+
 int Check(const CommandLine& line) {
   for (const std::string& warning : line.warnings) std::cerr << "keeld: " << warning << "\n";
-  const absl::Status status = server::CheckStart(line.config);
+  const absl::Status status = line.config.drill ? CheckDrill(line.config) : server::CheckStart(line.config);
   if (!status.ok()) return Refuse(status);
   if (const absl::Status bucket = server::CheckArchiveBucket(line.config); !bucket.ok()) {
     Refuse(bucket);

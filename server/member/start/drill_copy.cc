@@ -7,7 +7,6 @@
 #include <vector>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "base/log.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
 #include "server/member/joining/join_file.h"
@@ -139,8 +138,6 @@ absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
   KEEL_RETURN_IF_ERROR(CheckIsAtRest(source));
   if (read_starts() != starts)
     return absl::AbortedError(absl::StrCat("--drill: a member has run on ", source, " during the copy; try again"));
-  KEEL_LOG_WARN("this is a drill: it serves a temporary copy of the data, and its writes end with the process",
-                {{"source", source}, {"copy", copy->data_dir()}});
   return copy;
 }
 

@@ -57,6 +57,18 @@ class Mounts(Case):
         os.remove(f"/proc/{server.process.pid}/cwd/full/filler")
         eventually(lambda: server.ctl("get", "a").text == "a\n1\n")
 
+    def test_a_drill_and_its_check_take_a_read_only_snapshot(self):
+        server = self.started()
+        server.do("put", "a", "1")
+        server.stop()
+        drill = Server(self, "--drill", f"--data-dir={server.name}")
+        read_only = after_mounting(f"--bind -o ro {server.name} {server.name}")
+        cache = {"CACHE_DIRECTORY": os.path.abspath("cache")}
+        self.assertIn("nothing speaks against", run(*read_only, *drill.argv(), "--check", env=cache).text)
+        self.assertEqual(os.listdir("cache"), [])
+        drill.launch(*read_only, env=cache)
+        eventually(lambda: drill.ctl("get", "a").text == "a\n1\n")
+
     def await_volume(self, server, *before, env=None):
         """Checks that the member waits, and returns the note that it names."""
         server.launch(*before, env=env)
