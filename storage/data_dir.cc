@@ -127,10 +127,10 @@ class DataDirImpl final : public DataDir {
     return Disk::Real().SyncDir(path_);
   }
 
-  absl::Status CountStart() override {
+  absl::Status CountStart(uint64_t at_least) override {
     KEEL_CHECK(identity_.has_value());
     MemberIdentity counted = *identity_;
-    ++counted.starts;
+    counted.starts = std::max(counted.starts + 1, at_least);
     // The copy first, so that it never counts fewer starts than the other members have been told.
     KEEL_RETURN_IF_ERROR(ReplaceFile(disk_, absl::StrCat(path_, "/", kIdentityCopyName), EncodeIdentity(counted)));
     return Replace(counted);

@@ -83,9 +83,9 @@ class DataDir {
   // cluster, or its URLs were changed. Durable. Thread-safe.
   virtual bool has_outgrown_flags() const = 0;
   virtual absl::Status OutgrowFlags() = 0;
-  // Counts one more start, durably. Before anything is promised to anybody.
+  // Counts one more start, or raises the count to `at_least`, durably. Before anything is promised to anybody.
   // REQUIRES: identity().
-  virtual absl::Status CountStart() = 0;
+  virtual absl::Status CountStart(uint64_t at_least) = 0;
   // Sets a damaged member file or copy aside and writes it anew. Returns what was wrong; empty: nothing.
   // REQUIRES: identity().
   virtual absl::StatusOr<std::string> RepairIdentity() = 0;

@@ -177,7 +177,7 @@ absl::Status FinishBootstrap(const Config& config, const storage::RaftLogOptions
   KEEL_RETURN_IF_ERROR(out.is_forced ? MakeOnlyMember(config, log_options, &out) : CheckLearners(config, out));
   KEEL_RETURN_IF_ERROR(OpenFounding(&out));
   KEEL_RETURN_IF_ERROR(out.join_file->Update([](joining::Record& record) { record.clear_recovers(); }));
-  KEEL_RETURN_IF_ERROR(out.data_dir->CountStart());
+  KEEL_RETURN_IF_ERROR(out.data_dir->CountStart(/*at_least=*/1));
   out.identity = *out.data_dir->identity();
   NoteExpected(&out);
   KEEL_LOG_INFO("recovered", {{"cluster-id", HexId(out.identity.cluster_id)},

@@ -163,8 +163,26 @@ absl::Status FoundData::Look() {
   KEEL_RETURN_IF_ERROR(LookAtState());
   KEEL_RETURN_IF_ERROR(HeedNote());
   KEEL_RETURN_IF_ERROR(LookAtLog());
-  if (!AwaitsVolume(note)) return Describe(note);
-  found_.has_had_data = had_data;
+  if (AwaitsVolume(note)) {
+    found_.has_had_data = had_data;
+    return absl::OkStatus();
+  }
+  KEEL_RETURN_IF_ERROR(CountStartsInLog());
+  return Describe(note);
+}
+
+// A member keeps its promises in its log. If that is on a volume of its own, it may be newer than the rest of the
+// directory, and the member has then forgotten nothing.
+absl::Status FoundData::CountStartsInLog() {
+  if (found_.own.log() != Standing::SOUND || log_->log.facts.last <= log_->synced) return absl::OkStatus();
+  storage::DataDir& dir = *member_->data_dir;
+  KEEL_ASSIGN_OR_RETURN(const auto runs, storage::ReadLogRuns(dir.disk(), dir.log_dir(), log_->synced));
+  const uint64_t starts = LastStartInLog(member_->identity.directory_id, runs);
+  if (starts <= member_->identity.starts) return absl::OkStatus();
+  KEEL_LOG_WARN("the data directory is older than its log, which brings it up to date",
+                {{"start", member_->identity.starts}, {"start-in-log", starts}});
+  KEEL_RETURN_IF_ERROR(dir.CountStart(/*at_least=*/starts));
+  member_->identity = *dir.identity();
   return absl::OkStatus();
 }
 
@@ -363,6 +381,9 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   if (note->directory_id != own.directory_id()) {
     // A fresh restore has never been started.
     if (starts > 0 && note->has_served) AddDamage("another directory has run here since, according to " + note->path);
+    found_.has_fellows_note =
+        note->cluster_id == own.cluster_id() &&
+        std::ranges::count(own.members(), note->directory_id, &Standing::Member::directory_id) > 0;
     own.set_has_missed_rollback(note->restored_revision > member_->store->current_revision().value());
   } else if (starts <= note->starts && own.last_index() < note->applied_index) {
     AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ",

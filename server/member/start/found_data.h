@@ -54,6 +54,7 @@ class FoundData {
   absl::Status LookAtState();
   absl::Status HeedNote();
   absl::Status LookAtLog();
+  absl::Status CountStartsInLog();
   absl::Status Salvage();
   absl::Status Describe(const std::optional<VolumeNote>& note);
   void CompareWithVolumeNote(const std::optional<VolumeNote>& note);

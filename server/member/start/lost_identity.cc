@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include "server/member/start/volume_note.h"
+#include "server/store/apply/parse_command.h"
 #include "storage/data_files.h"
 #include "storage/log/vote_file.h"
 #include "storage/log_claim.h"
@@ -30,6 +31,19 @@ std::optional<storage::MemberIdentity> FindLostIdentity(const Config& config, co
   if (identity.starts == 0 || !storage::LogClaim::IsMarked(config.data_dir + "/log", identity.directory_id))
     return std::nullopt;
   return identity;
+}
+
+uint64_t LastStartInLog(uint64_t directory_id, const std::vector<storage::LogRun>& runs) {
+  uint64_t last = 0;
+  command::Command command;
+  for (const storage::LogRun& run : runs) {
+    for (const raft::Entry& entry : run.entries) {
+      if (entry.type == raft::EntryType::kCommand && ParseCommand(entry.payload.view(), &command) &&
+          command.member_attributes().directory_id() == directory_id)
+        last = std::max(last, command.member_attributes().starts());
+    }
+  }
+  return last;
 }
 
 }  // namespace keel::server

@@ -1,12 +1,14 @@
 #pragma once
 
 // The file JOIN and the note of the volumes repeat who a member is. So a directory that has lost both copies of MEMBER
-// keeps its vote and its writes.
+// keeps its vote and its writes. The log repeats the count of starts.
 
 #include <optional>
+#include <vector>
 #include "proto/joining.pb.h"
 #include "server/member/config.h"
 #include "storage/data_dir.h"
+#include "storage/log/log_runs.h"
 
 namespace keel::server {
 
@@ -16,5 +18,8 @@ void RepeatIdentity(const storage::MemberIdentity& identity, joining::Record* re
 // Returns what the member files held, if both are missing or damaged and the log's mark confirms the directory's id.
 // `is_encrypted` is not set. `record` is the content of JOIN. It changes nothing.
 std::optional<storage::MemberIdentity> FindLostIdentity(const Config& config, const joining::Record& record);
+
+// Returns the last start of the directory that an entry in `runs` records, or zero.
+uint64_t LastStartInLog(uint64_t directory_id, const std::vector<storage::LogRun>& runs);
 
 }  // namespace keel::server

@@ -126,7 +126,7 @@ TEST(DataDirTest, StartsAreCountedDurably) {
   ASSERT_TRUE((*DataDir::Open(parent / "data"))->WriteIdentity(kIdentity).ok());
   for (uint64_t start = 1; start <= 3; ++start) {
     auto dir = DataDir::Open(parent / "data");
-    ASSERT_TRUE((*dir)->CountStart().ok());
+    ASSERT_TRUE((*dir)->CountStart(1).ok());
     EXPECT_EQ((*dir)->identity()->starts, start);
   }
   EXPECT_EQ((*DataDir::Open(parent / "data"))->identity()->starts, 3u);
