@@ -77,8 +77,10 @@ std::vector<PeerAddress> HintsOf(const Config& config, const Bootstrapped& membe
   std::vector<PeerAddress> hints;
   const InitialIds first = ComputeIds(config);
   const bool as_founded = first.cluster_id == member.identity.cluster_id && first.self == member.identity.member_id;
-  if (!config.initial_cluster_given || as_founded) return hints;
-  if (config.initial_cluster_state == InitialClusterState::kNew) {
+  const bool flags_tell_more = config.initial_cluster_given && !as_founded;
+  // Another member may have taken the address that this one has left.
+  const std::vector<Url> vacated = HasMoved(config, member) ? ListedUrls(member) : std::vector<Url>();
+  if (flags_tell_more && config.initial_cluster_state == InitialClusterState::kNew) {
     KEEL_LOG_INFO("keeping the cluster in the data directory; the --initial-cluster flags describe another one",
                   {{"data-dir", config.data_dir}, {"cluster-id", HexId(member.identity.cluster_id)}});
   }
@@ -90,11 +92,12 @@ std::vector<PeerAddress> HintsOf(const Config& config, const Bootstrapped& membe
     const bool is_named = std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(), is_it);
     PeerAddress hint{.id = raft::MemberId(record.id), .urls = {}};
     for (const InitialMember& initial : config.initial_cluster) {
-      if (initial.name == config.name || (is_named && !is_it(initial))) continue;
+      if (!flags_tell_more || initial.name == config.name || (is_named && !is_it(initial))) continue;
       for (const Url& url : initial.peer_urls) {
         if (!HasUrl(record, url)) hint.urls.push_back(url);
       }
     }
+    hint.urls.insert(hint.urls.end(), vacated.begin(), vacated.end());
     if (!hint.urls.empty()) hints.push_back(std::move(hint));
   }
   return hints;

@@ -128,6 +128,18 @@ TEST_F(MovedMembersTest, TwoExchangeTheirAddresses) {
   ExpectListed(at_);
 }
 
+TEST_F(MovedMembersTest, TwoExchangeTheirAddressesWithoutTheThirdAndWithTheFirstFlags) {
+  Begin(3);
+  ExpectEqualHashes();
+  for (int i = 0; i < 3; ++i) cluster_->Kill(i);
+  std::swap(at_[0], at_[1]);
+  for (const int i : {0, 1}) {
+    cluster_->SetFlags(i, {"--listen-peer-urls=" + at_[i], "--initial-advertise-peer-urls=" + at_[i]});
+    ASSERT_TRUE(cluster_->Start(i).ok());
+  }
+  for (const int i : {0, 1}) ExpectServing(i);
+}
+
 TEST_F(MovedMembersTest, AMemberAloneComesBackElsewhere) {
   Begin(1);
   cluster_->Kill(0);
