@@ -481,15 +481,26 @@ class StartRules {
           .reason = witness->name() + " has committed entries that the voters lack, so some are older copies",
           .witness = witness->name()};
     }
-    if (!(own_.is_set_back() || own_.is_superseded()) || Leader() != nullptr || fellows_.NextSetBack() == &own_)
+    if (!(own_.is_set_back() || own_.is_superseded()) || Leader() != nullptr || fellows_.NextSetBack() == &own_ ||
+        IsOnlyMisplaced())
       return std::nullopt;
     if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;
     return Decision{kWait, TroubleOf(own_) + "; it waits for the members that may hold later writes"};
   }
 
+  // Directories that have changed places have forgotten nothing, if this one or a voter has what the note has seen.
+  bool IsOnlyMisplaced() const {
+    if (!now_.has_fellows_note || now_.record.has_witness() || own_.is_superseded() || own_.has_missed_rollback())
+      return false;
+    return fellows_.Newest([this](const Standing& each) {
+      return (&each == &own_ || (CanVote(each) && IsVoter(each))) && each.last_index() >= own_.synced_index();
+    }) != nullptr;
+  }
+
   // Without a rollback, the cluster would give out revisions and fencing tokens a second time.
   Decision RunOlderCopy() const {
-    Decision decision{kRun, "starting from an older copy of the data directory"};
+    Decision decision{kRun, IsOnlyMisplaced() ? "another member's directory has run in the place of this one"
+                                              : "starting from an older copy of the data directory"};
     const Standing* const debtor = fellows_.Newest(&Standing::unasked_rollback_id);
     const Standing* const proof = fellows_.ProofOfGoingBack();
     // The data of a former release opens unchanged, however often it is copied to the same place.

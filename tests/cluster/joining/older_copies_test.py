@@ -139,16 +139,70 @@ class OlderCopiesTest(OutageCase):
         kill(twin)
         self.assertTrue(self.has(*self.launch(b)))
 
-    def test_doctor_names_swapped_directories(self):
+    def test_swapped_directories_serve_also_when_they_are_swapped_back(self):
+        for a, b, c in self.members(3, *QUICK), self.static(3):
+            self.put_everywhere("kept", *self.launch(a, b, c))
+            c.stop()
+            for key in "swapped", "swapped back":
+                for member in a, b:
+                    member.stop()
+                    if "join" not in member.settings:
+                        member.set("--initial-cluster-state=existing")
+                for source, target in (a.name, "aside"), (b.name, a.name), ("aside", b.name):
+                    os.rename(source, target)
+                self.put_everywhere(key, *self.launch(a, b))
+            self.assertEqual((self.has(a), self.has(b, "swapped")), (True, True))
+            kill(a, b)
+
+    def test_another_members_older_copy_waits_for_a_voter_that_has_the_noted_writes(self):
         a, b, c = members = self.launch(*self.members(3, *QUICK))
-        self.put_everywhere("kept", *members)
-        for member in c, a, b:
-            member.stop()
-        for source, target in (a.name, "aside"), (b.name, a.name), ("aside", b.name):
-            os.rename(source, target)
+        self.put_everywhere("early", *members)
+        c.stop()
+        b.stop()
+        shutil.copytree(b.name, b.name + ".copy")
+        self.put_everywhere("kept", *self.launch(b), a)
+        a.stop()
+        b.stop()
+        os.rename(a.name, "own")
+        os.rename(b.name + ".copy", a.name)
         a.launch()
-        b.launch()
-        self.advice("give n9 its own directory in place of that of n10", a, b)
+        c.launch()
+        self.advice("give n9 its own directory in place of that of n10", a, c)
+        kill(a)
+        shutil.rmtree(a.name)
+        os.rename("own", a.name)
+        self.launch(a)
+        self.assertTrue(self.has(c))
+
+    def test_a_member_returns_to_its_own_directory_after_a_run_on_anothers(self):
+        a, b, c = members = self.launch(*self.static(3))
+        self.put_everywhere("early", *members)
+        a.stop()
+        b.stop()
+        b.set("--initial-cluster-state=existing")
+        os.rename(b.name, "own")
+        os.rename(a.name, b.name)
+        self.put_everywhere("kept", *self.launch(b), c)
+        b.stop()
+        shutil.rmtree(b.name)
+        os.rename("own", b.name)
+        self.assertTrue(self.has(*self.launch(b)))
+
+    def test_a_current_log_brings_older_directories_up_to_date(self):
+        for size in 1, 3:
+            members = self.launch(*self.static(size, "--wal-dir={name}.wal"))
+            self.put_everywhere("early", *members)
+            for start in range(3):
+                for member in members:
+                    member.stop()
+                    if start == 0:
+                        must("cp", "-a", member.name, member.name + ".copy")
+                self.put_everywhere(f"start {start}", *self.launch(*members))
+            kill(*members)
+            put_back(*members)
+            self.put_everywhere("kept", *self.launch(*members))
+            self.assertTrue(self.has(members[-1], "start 2"))
+            kill(*members)
 
     def test_a_directory_that_never_served_makes_no_copy_of_the_latest_one(self):
         a, b, c = self.launch(*self.static(3))
