@@ -114,6 +114,7 @@ ClusterFacts Gather(const Context& context, Client& client) {
     facts.read = absl::Status(read.status().code(), ErrorText(read.status()));
   }
   for (auto& each : asked) each.get();
+  AttributeAnswers(&facts);
   return facts;
 }
 

@@ -611,6 +611,26 @@ const char* SeverityName(Severity severity) {
   return "";
 }
 
+void AttributeAnswers(ClusterFacts* facts) {
+  const auto answerer = [](const MemberFacts& asked) { return asked.status.ok() ? asked.status->header.member_id : 0; };
+  for (MemberFacts& member : facts->members) {
+    const auto other = std::ranges::find(facts->members, answerer(member), &MemberFacts::id);
+    if (member.id == 0 || other == facts->members.end() || other->id == member.id) continue;
+    const absl::Status mistaken = absl::FailedPreconditionError(
+        absl::StrCat("the member ", absl::Hex(other->id), " (", other->name,
+                     ") answers in its place; give each its own --advertise-client-urls, or name all in --endpoints"));
+    MemberFacts found{.endpoint = member.endpoint, .status = mistaken, .metrics = mistaken};
+    if (const auto own = std::ranges::find(facts->other_endpoints, member.id, answerer);
+        own != facts->other_endpoints.end())
+      found = *own;
+    found.name = member.name;
+    found.id = member.id;
+    found.peer_urls = member.peer_urls;
+    found.learner = member.learner;
+    member = std::move(found);
+  }
+}
+
 std::vector<Finding> Examine(const ClusterFacts& facts) { return Examination(facts).Run(); }
 
 }  // namespace keel

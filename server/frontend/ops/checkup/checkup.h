@@ -79,6 +79,10 @@ struct Finding {
   std::string advice = {};  // What to do; empty if nothing.
 };
 
+// Takes from each member the answers that another one has given at its client URL. It gets those of one of the
+// `other_endpoints` instead, if it has answered there.
+void AttributeAnswers(ClusterFacts* facts);
+
 // One finding or more for every subject, also where all is well; of a cluster that cannot be seen, only "members".
 // Endpoints of several clusters give only "clusters".
 std::vector<Finding> Examine(const ClusterFacts& facts);

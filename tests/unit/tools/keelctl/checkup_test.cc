@@ -76,6 +76,20 @@ TEST(CheckupTest, AHealthyClusterGivesOneLineForEverySubject) {
                                     "lag", "integrity", "elections", "files", "clocks", "certificates"));
 }
 
+TEST(CheckupTest, AnAnswerCountsOnlyForTheMemberThatGaveIt) {
+  ClusterFacts facts = Healthy();
+  const MemberFacts first = facts.members[0];
+  facts.members[0].status = facts.members[1].status;
+  ClusterFacts with_endpoint = facts;
+  AttributeAnswers(&facts);
+  const std::vector<Finding> findings = Examine(facts);
+  EXPECT_THAT(findings[0].text, HasSubstr("the member c (n2) answers in its place"));
+  EXPECT_THAT(findings[1].text, HasSubstr("2 of 3 voters answer"));
+  with_endpoint.other_endpoints = {{.name = "e", .endpoint = "e", .status = first.status, .metrics = first.metrics}};
+  AttributeAnswers(&with_endpoint);
+  EXPECT_EQ(Worst(Examine(with_endpoint)), Severity::kOk);
+}
+
 TEST(CheckupTest, TwoFoundingsUnderOneClusterIdAreTwoClusters) {
   ClusterFacts facts = Healthy();
   const auto founded = [&](size_t member, const char* id) {
