@@ -86,7 +86,8 @@ absl::StatusOr<std::unique_ptr<storage::LogClaim>> ClaimMembersLog(const Restore
   if (!absl::IsUnavailable(claim.status()) && store->bootstrapped()) return claim;
   return UnusableLog(options,
                      "is not the log of a member that the backup knows; name another member, or a later backup. If "
-                     "its folder log is a link, see where that leads now");
+                     "the cluster was restored from this backup, name the data directory, and see that its link log "
+                     "leads to the former --wal-dir");
 }
 
 // Returns an empty string if the salvage has reached the log's end. Only a data directory has the file VOTE.
@@ -123,6 +124,11 @@ absl::Status ReplayMemberLog(const RestoreOptions& options, storage::StateStore*
   std::error_code ignored;
   const std::string inner = options.with_log + "/log";
   const std::string log_dir = std::filesystem::is_directory(inner, ignored) ? inner : options.with_log;
+  if (log_dir != inner && std::filesystem::is_symlink(inner, ignored)) {
+    return UnusableLog(options,
+                       absl::StrCat("has a link to its log in ", std::filesystem::read_symlink(inner, ignored).string(),
+                                    ", which is gone; if the log has moved, run `ln -sfn NEW_PLACE ", inner, "`"));
+  }
   KEEL_RETURN_IF_ERROR(CheckSegments(options, log_dir));
   KEEL_ASSIGN_OR_RETURN(const auto claim, ClaimMembersLog(options, log_dir, store));
   const storage::KeyScope key_scope(log_dir, options.keys);
@@ -131,6 +137,11 @@ absl::Status ReplayMemberLog(const RestoreOptions& options, storage::StateStore*
   const LogSalvage salvage = SalvageLog(applied, runs, {}, {});
   if (runs.empty())
     return UnusableLog(options, absl::StrCat("has no entry after ", applied.index.value(), "; leave the flag out"));
+  if (salvage.log.entries.empty() && salvage.resumes_after <= applied.index) {
+    return UnusableLog(options, absl::StrCat("has gone on from other entries than the backup, which ends with entry ",
+                                             applied.index.value(), " of term ", applied.term.value(),
+                                             "; name a backup of its own side, or one from before the two parted"));
+  }
   if (salvage.log.entries.empty()) {
     return UnusableLog(options, absl::StrCat("does not go on from entry ", applied.index.value(), " of term ",
                                              applied.term.value(), ", but resumes after entry ",

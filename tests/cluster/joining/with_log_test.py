@@ -95,6 +95,25 @@ class WithLogTest(OutageCase):
         self.assertIn("a member that the backup knows", restore(a, "snapshot", "restore", "older", log=a.name))
         self.assertIn("restored 2 keys", restore(a, "snapshot", "restore", "backup", log=a.name))
 
+    def test_a_moved_log_and_a_backup_of_another_side_are_named(self):
+        a, b, c = self.launch(*self.static(3, "--wal-dir={name}.wal"))
+        self.put(c, "early")
+        c.stop()
+        self.put(a, "given up")
+        a.do("snapshot", "save", "backup")
+        kill(a, b)
+        c.set("--force-new-cluster")
+        self.launch(c)
+        for number in range(10):
+            self.put(c, f"key{number}")
+        kill(c)
+        self.assertIn("has gone on from other entries", restore(a, "snapshot", "restore", "backup", log=c.name))
+        os.rename(f"{c.name}.wal", "moved")
+        self.assertIn(f"ln -sfn NEW_PLACE {c.name}/log", restore(a, "restore", log=c.name))
+        os.remove(f"{c.name}/log")
+        os.symlink("../moved", f"{c.name}/log")
+        self.assertIn("restored 11 keys", restore(a, "restore", log=c.name))
+
     def test_an_imported_cluster_goes_on_from_the_file_of_etcd(self):
         source, a = self.static(1)[0], self.static(1)[0]
         self.put(*self.launch(source), "early")
