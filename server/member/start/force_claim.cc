@@ -36,6 +36,7 @@ bool ClaimForce(const Config& config) {
 
 void SpendForce(Config config) {
   if (!config.force_new_cluster || config.drill) return;
+  config.join.clear();  // It is refused beside the flag, and may be the very mistake.
   if (config.data_dir.empty()) config.data_dir = config.name + ".keel";
   if (ClaimForce(config))
     KEEL_LOG_WARN("this failed start has used --force-new-cluster up; to use it again, start once without it");

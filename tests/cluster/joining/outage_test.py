@@ -285,7 +285,7 @@ class ConsentTest(OutageCase):
         write("refused.yaml", f"quota-backend-bytes: much\n{settings}force-new-cluster: true\n")
         program = a.argv()[0]
         for argv in ([program, "--misspelt", "value", *forced[1:]], [*forced, "--quota-backend-bytes=much"], [*forced, "--audit-reads"],
-                     [*forced, "--certs-dir=late"], [*forced, "--log-outputs=/dev/null/log"], [program, "--config-file=broken.yaml"],
+                     [*forced, "--certs-dir=late"], [*forced, "--join=127.0.0.1"], [*forced, "--log-outputs=/dev/null/log"], [program, "--config-file=broken.yaml"],
                      [program, "--config-file", "refused.yaml"], ["env", "ETCD_FORCE_NEW_CLUSTER=true", *a.argv(), "--misspelt"]):
             with self.subTest(argv=argv):
                 a.stop()
