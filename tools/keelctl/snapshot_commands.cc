@@ -194,7 +194,7 @@ Outcome RunRestore(Context& context, const RestoreFlags& flags,
   // An import that keeps the revisions is a planned move, which clients are meant to outlive.
   options.keeps_leases |= restore == server::RestoreEtcdSnapshot && !options.advances_revision && options.bump_revision == 0;
   // The replay would log old alarms and membership changes as if they happened now.
-  if (!options.with_log.empty() && !context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
+  if (!options.with_logs.empty() && !context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
   absl::StatusOr<server::Restored> restored;
   {
     ProgressBar bar(context.err.raw(), "restoring");

@@ -225,6 +225,18 @@ const joining::Standing* BestLogForRestore(const Fellows& fellows) {
   return best;
 }
 
+// Returns the member whose log begins earliest among those that lead up to the log of `holder`. A member that has
+// joined the cluster lacks the first entries.
+const joining::Standing& EarliestLogFor(const joining::Standing& holder, const Fellows& fellows) {
+  const joining::Standing* earliest = &holder;
+  for (const joining::Standing* const each : fellows.all()) {
+    if (each->log() == joining::Standing::SOUND && !each->is_outside() && each->founding_id() == holder.founding_id() &&
+        each->log_start() < earliest->log_start() && each->last_index() >= holder.log_start())
+      earliest = each;
+  }
+  return *earliest;
+}
+
 std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
   const Fellows fellows(own, survey);
   std::set<std::string> names;
@@ -265,7 +277,8 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
   } else {
     WeighLosses(fellows, survey, token_file, &way);
     if (const joining::Standing* const holder = BestLogForRestore(fellows); holder != nullptr)
-      absl::StrAppend(&way.advice, ". But a restore can lose less. ", HowToUseLog(*holder));
+      absl::StrAppend(&way.advice, ". But a restore can lose less. ",
+                      HowToUseLog(*holder, EarliestLogFor(*holder, fellows)));
   }
   return way;
 }
@@ -277,18 +290,21 @@ bool HasLogForRestore(const joining::Standing& member) {
          (member.state() != joining::Standing::SOUND || member.resumes_after() != 0);
 }
 
-std::string HowToUseLog(const joining::Standing& member) {
-  std::string how = absl::StrCat("A restore with --with-log and the data directory of ", member.name(), " keeps the ");
+std::string HowToUseLog(const joining::Standing& member, const joining::Standing& earliest) {
+  std::string how = absl::StrCat("A restore with --with-log and the data directory of ", member.name());
+  if (&earliest != &member && member.resumes_after() == 0)
+    absl::StrAppend(&how, ", and another --with-log and that of ", earliest.name(), ",");
+  how += " keeps the ";
   if (member.resumes_after() != 0) {
     absl::StrAppend(&how, "writes behind the damage, if the backup or archive reaches entry ", member.resumes_after());
-  } else if (member.log_start() <= 1) {
+  } else if (earliest.log_start() <= 1) {
     absl::StrAppend(&how, "writes up to entry ", member.last_index(),
                     HaveSameOrigin(member.founding_id(), storage::EmptyBeginning())
                         ? ", also without a backup"
                         : ", if you have a backup, or the data from which the cluster was restored or imported");
   } else {
     absl::StrAppend(&how, "writes up to entry ", member.last_index(), ", if the backup or archive reaches entry ",
-                    member.log_start());
+                    earliest.log_start());
   }
   if (member.log() == joining::Standing::DAMAGED && !HasState(member))
     absl::StrAppend(&how, "; a backup from after the damage may keep more");

@@ -27,9 +27,9 @@ struct WayOut {
 };
 
 // Returns true if the member's log has entries that its own state does not lead up to. HowToUseLog() says how a restore
-// keeps them.
+// keeps them; the log of `earliest`, which may be `member`, leads up to them.
 bool HasLogForRestore(const joining::Standing& member);
-std::string HowToUseLog(const joining::Standing& member);
+std::string HowToUseLog(const joining::Standing& member, const joining::Standing& earliest);
 
 // Returns nullopt if a member has a leader, or if `own` has no say. `token_file` is the value of --recover-file.
 std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file);

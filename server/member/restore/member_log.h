@@ -1,8 +1,9 @@
 #pragma once
 
-// Lets a restore go on with the log of a former member, which may have outlasted every state. These functions change
-// none of that member's data.
+// Lets a restore go on with the logs of former members, which may have outlasted every state. These functions change
+// none of those members' data.
 
+#include <functional>
 #include <string>
 #include "absl/status/statusor.h"
 #include "server/member/restore/restore.h"
@@ -10,12 +11,14 @@
 
 namespace keel::server {
 
-// Puts into `dir` the state with which the cluster of the data directory `options.with_log` has begun. Fails unless
-// that state was empty, and `options` or the directory give the ids of the initial members.
+// Puts into `dir` the state with which the cluster of the data directories `options.with_logs` has begun. Fails unless
+// that state was empty, and `options` or a directory give the ids of the initial members.
 absl::Status MakeInitialState(const RestoreOptions& options, const std::string& dir);
 
-// Applies all entries of `options.with_log` that can be joined to `store`, committed or not, as a recovery does. Fails
-// if there is none, or if the log is in use or of another cluster.
-absl::Status ReplayMemberLog(const RestoreOptions& options, storage::StateStore* store, Restored* restored);
+// Applies the newest log that `options.with_logs` can be joined to on top of `store`, committed or not, as a recovery
+// does. Fails if that adds no entry, or if a log is in use or of another cluster. If the logs' cluster may have been
+// restored from `store`, it calls `adjust` to repeat what that restore has changed in it.
+absl::Status ReplayMemberLogs(const RestoreOptions& options, const std::function<absl::Status()>& adjust,
+                              storage::StateStore* store, Restored* restored);
 
 }  // namespace keel::server

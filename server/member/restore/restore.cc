@@ -84,6 +84,21 @@ fs::path TargetOf(const std::string& data_dir) {
   return FollowLinks(fs::absolute(fs::path(data_dir) / "").parent_path().string()).path;
 }
 
+// Makes the changes that the flags ask for.
+absl::Status AdjustState(const RestoreOptions& options, storage::StateStore* store, Restored* restored) {
+  if (options.ends_migration) {
+    KEEL_ASSIGN_OR_RETURN(restored->has_ended_migration, EndMigration(store));
+  }
+  if (options.bump_revision <= 0) return absl::OkStatus();
+  constexpr int64_t kBumpedRevisionMax = int64_t{1} << 62;  // Leaves room for every later write.
+  if (options.bump_revision > kBumpedRevisionMax - store->current_revision().value()) {
+    return absl::InvalidArgumentError(absl::StrCat("--bump-revision ", options.bump_revision, " would take revision ",
+                                                   store->current_revision().value(), " beyond ", kBumpedRevisionMax,
+                                                   "; choose a smaller one, such as 1000000000"));
+  }
+  return store->AdvanceRevision(store->current_revision() + options.bump_revision);
+}
+
 absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options, const Unpack& unpack,
                        const storage::DataDir& dir, Restored* restored) {
   KEEL_ASSIGN_OR_RETURN(const auto store, storage::StateStore::Open({.dir = dir.state_dir()}));
@@ -91,19 +106,9 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
   const std::string unpacked = absl::StrCat(dir.incoming_dir(), "/unpacked");
   KEEL_RETURN_IF_ERROR(unpack(unpacked));
   KEEL_RETURN_IF_ERROR(store->Install(unpacked));
-  if (!options.with_log.empty()) KEEL_RETURN_IF_ERROR(ReplayMemberLog(options, store.get(), restored));
-  if (options.ends_migration) {
-    KEEL_ASSIGN_OR_RETURN(restored->has_ended_migration, EndMigration(store.get()));
-  }
-  if (options.bump_revision > 0) {
-    constexpr int64_t kBumpedRevisionMax = int64_t{1} << 62;  // Leaves room for every later write.
-    if (options.bump_revision > kBumpedRevisionMax - store->current_revision().value()) {
-      return absl::InvalidArgumentError(absl::StrCat("--bump-revision ", options.bump_revision, " would take revision ",
-                                                     store->current_revision().value(), " beyond ", kBumpedRevisionMax,
-                                                     "; choose a smaller one, such as 1000000000"));
-    }
-    KEEL_RETURN_IF_ERROR(store->AdvanceRevision(store->current_revision() + options.bump_revision));
-  }
+  const auto adjust = [&] { return AdjustState(options, store.get(), restored); };
+  if (!options.with_logs.empty()) KEEL_RETURN_IF_ERROR(ReplayMemberLogs(options, adjust, store.get(), restored));
+  KEEL_RETURN_IF_ERROR(adjust());
   // Such a distance means that the cluster has been restored or recovered since the backup.
   constexpr int64_t kLostRevisionsMax = 1'000'000'000;
   if (store->current_revision().value() < options.archived_revision - kLostRevisionsMax) {

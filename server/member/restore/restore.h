@@ -36,7 +36,8 @@ struct RestoreOptions {
   bool advances_revision = false;  // The first start skips all revisions that may have been used.
   bool keeps_leases = false;  // Clients may go on renewing, and new locks do not wait.
   bool ends_migration = false;  // A state from before the cut-over of a migration serves clients.
-  std::string with_log = {};    // The log in this directory is applied on top of the backup (member_log.h).
+  std::vector<std::string> with_logs = {};  // The logs in these directories go on from the backup (member_log.h).
+  bool ends_early = false;                  // The state is that of a moment before the end of an archive.
 };
 
 struct Restored {
@@ -46,8 +47,8 @@ struct Restored {
   int64_t keys = 0;  // Live.
   int64_t leases = 0;
   bool has_ended_migration = false;
-  uint64_t last_log_index = 0;  // The last entry that was taken from `with_log`, or zero.
-  std::string log_warning = {};  // It says why that log may have had later entries.
+  uint64_t last_log_index = 0;  // The last entry that was taken from `with_logs`, or zero.
+  std::string log_warning = {};  // It says why those logs may have had later entries.
 };
 
 // Keys with their history, versions and leases are kept; leases begin anew with their whole time to live. Members,

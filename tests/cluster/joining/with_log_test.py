@@ -1,11 +1,12 @@
 """A restore keeps the writes of a log that has outlasted every state (docs/outage.md)."""
 
+import concurrent.futures
 import glob
 import os
 import pathlib
 import shutil
 
-from harness import KEELCTL, b64, run, write
+from harness import KEELCTL, b64, must, run, write
 from members import lose
 from outage_test import QUICK, OutageCase, kill, spoil_log
 
@@ -21,11 +22,12 @@ def founding_flags(member):
 
 
 def restore(member, *words, log):
-    """Restores into NAME.restored, which becomes the member's data directory if that succeeds."""
+    """Restores into NAME.restored, which becomes the member's data directory if that succeeds. `log` may name several."""
     flags = founding_flags(member)
     if "join" in member.settings:
         flags.append(f"--initial-cluster={member.settings['name']}={member.peer_url}")
-    done = run(KEELCTL, *words, *flags, f"--with-log={log}", f"--data-dir={member.name}.restored", "--advance-revision")
+    done = run(KEELCTL, *words, *flags, *(f"--with-log={each}" for each in log.split()), f"--data-dir={member.name}.restored",
+               *([] if "--mark-compacted" in words else ["--advance-revision"]))
     if done.returncode == 0:
         member.set(f"--data-dir={member.name}.restored")
     else:
@@ -49,7 +51,7 @@ class WithLogTest(OutageCase):
             self.assertIn("is in use", restore(a, "restore", log=a.name))
             kill(*members)
             if "join" in a.settings:
-                self.assertIn("only the log of the member that has formed it", restore(a, "restore", log=b.name))
+                self.assertIn("add the log of the member that has formed it", restore(a, "restore", log=b.name))
             for member in [a] if "join" in a.settings else members:
                 self.assertIn("restored 1 keys", restore(member, "restore", log=a.name))
             for member in members:
@@ -77,7 +79,7 @@ class WithLogTest(OutageCase):
         self.assertIn("give it with --encryption-key-file", restore(first, "snapshot", "restore", "backup", log="wal"))
         self.assertIn("a member that the backup knows", restore(first, "snapshot", "restore", "foreign", key, log="wal"))
         self.assertIn("holds no log", restore(first, "snapshot", "restore", "backup", log="archive"))
-        self.assertIn("no earlier moment", restore(first, "restore", "--from=archive", "--to-revision=2", log="wal"))
+        self.assertIn("takes an earlier moment only", restore(first, "restore", "--from=archive", "--to-revision=1", key, log="wal"))
         self.assertIn("replayed the log", restore(first, "snapshot", "restore", "backup", key, log="wal"))
         self.assertIn("replayed the log", restore(second, "restore", "--from=archive", key, log="wal"))
         for member in self.launch(first, second):
@@ -114,6 +116,59 @@ class WithLogTest(OutageCase):
         os.symlink("../moved", f"{c.name}/log")
         self.assertIn("restored 11 keys", restore(a, "restore", log=c.name))
 
+    def test_the_first_restore_is_repeated_with_its_flags(self):
+        (source,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
+        self.put(source, "early")
+        source.do("snapshot", "save", "backup")
+        source.do("snapshot", "export-etcd", "backup", "etcd.db")
+        self.put(source, "undone")
+        source.stop()
+        bump = "--bump-revision=1000", "--mark-compacted"
+        for command, flags in ((("snapshot", "restore", "backup"), bump), (("snapshot", "import-etcd", "etcd.db"), bump),
+                               (("restore", "--from=archive"), ("--to-revision=2",))):
+            (a,) = self.static(1)
+            must(KEELCTL, *command, *flags, f"--data-dir={a.name}", *founding_flags(a))
+            self.put(*self.launch(a))
+            lose_states(a)
+            self.assertIn("repeat all flags of that command", restore(a, *command, log=a.name))
+            self.assertIn("restored 2 keys", restore(a, *command, *flags, log=a.name))
+            self.launch(a)
+            self.assertEqual([self.has(a, key) for key in ("early", "undone", "kept")], [True, False, True])
+            kill(a)
+
+    def test_the_log_of_a_joiner_goes_on_from_that_of_the_member_that_has_formed_the_cluster(self):
+        a, b, c = members = self.launch(*self.members(3, *QUICK))
+        (stranger,) = self.launch(*self.static(1))
+        self.put(a, "early")
+        self.assertTrue(self.has(b, "early"))
+        a.stop()
+        self.put(b)
+        lose_states(*members, stranger)
+        for member in members:
+            member.launch()
+        self.advice("and another --with-log and that of n9, keeps the writes up to entry .* also without a backup", *members)
+        kill(*members)
+        self.assertIn("is of another cluster", restore(a, "restore", log=f"{a.name} {stranger.name}"))
+        self.assertIn("name it once", restore(a, "restore", log=f"{a.name} {a.name}"))
+        self.assertRegex(restore(a, "restore", log=f"{c.name} {b.name} {a.name}"), r"^replayed the log to entry \d+\nrestored 2 keys")
+
+    def test_a_later_term_outranks_a_longer_log_and_logs_fill_each_others_damage(self):
+        a, b, c = self.launch(*self.static(3))
+        for key in "FIRST", "SECOND":
+            self.put(a, key)
+        self.assertTrue(self.has(b, "SECOND") and self.has(c, "SECOND"))
+        leader = next(each for each in (a, b, c) if each.metric("etcd_server_is_leader") == 1)
+        first, second = (each for each in (a, b, c) if each is not leader)
+        kill(first, second)
+        with concurrent.futures.ThreadPoolExecutor(12) as pool:
+            list(pool.map(lambda number: leader.ctl("--command-timeout=1s", "put", f"unacknowledged{number}", ""), range(12)))
+        kill(leader)
+        self.put(self.launch(first, second)[0])
+        lose_states(first, second)
+        spoil_log(first, b"FIRST")
+        spoil_log(second, b"SECOND")
+        self.assertRegex(restore(a, "restore", log=f"{leader.name} {first.name} {second.name}"), r"^replayed the log to entry \d+\nrestored 3 keys")
+
     def test_an_imported_cluster_goes_on_from_the_file_of_etcd(self):
         source, a = self.static(1)[0], self.static(1)[0]
         self.put(*self.launch(source), "early")
@@ -145,5 +200,5 @@ class WithLogTest(OutageCase):
         self.assertRegex(restore(b, "snapshot", "restore", "backup", log=a.name), r"^replayed the log to entry \d+\nrestored 4 keys")
         for segment in pathlib.Path(a.name, "log").glob("0*.log"):
             segment.write_bytes(segment.read_bytes().partition(b"LAST")[0])
-        for log, warning in (a.name, "the log had reached entry"), (f"{a.name}/log", "later entries may be lost"):
+        for log, warning in (a.name, "had reached entry"), (f"{a.name}/log", "later entries may be lost"):
             self.assertRegex(restore(*self.static(1), "snapshot", "restore", "backup", log=log), f"(?s){warning}.*restored 3 keys")

@@ -41,14 +41,11 @@ struct ArchiveRestoreFlags {
 };
 
 Outcome ResolveTarget(const ArchiveRestoreFlags& flags, server::ArchiveRestoreOptions* options) {
-  if (flags.to_time->count() + flags.to_revision->count() + flags.to_before_delete->count() > 1) {
-    return Outcome::BadArguments("name only one of --to-time, --to-revision and --to-before-delete");
-  }
-  if (!flags.cluster.with_log.empty() &&
-      flags.to_time->count() + flags.to_revision->count() + flags.to_before_delete->count() > 0) {
-    return Outcome::BadArguments("--with-log goes to the end of the log, so it takes no earlier moment");
-  }
-  if (flags.from.empty() && flags.cluster.with_log.empty()) return Outcome::BadArguments("--from is required");
+  const size_t moments = flags.to_time->count() + flags.to_revision->count() + flags.to_before_delete->count();
+  if (moments > 1) return Outcome::BadArguments("name only one of --to-time, --to-revision and --to-before-delete");
+  if (flags.from.empty() && (flags.cluster.with_logs.empty() || moments > 0))
+    return Outcome::BadArguments("--from is required");
+  options->member.ends_early = moments > 0;
   if (flags.is_prefix && flags.to_before_delete->count() == 0) {
     return Outcome::BadArguments("--prefix needs --to-before-delete; a restore always has all keys");
   }

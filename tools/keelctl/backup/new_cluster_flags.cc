@@ -23,7 +23,9 @@ void NewClusterFlags::AddTo(CLI::App* command) {
                     "let clients go on with their sessions; only for a backup that lacks no write");
   command->add_flag("--keep-migrating", keep_migrating, "let a state from before a cut-over go on copying etcd");
   const auto not_empty = [](const std::string& value) { return std::string(value.empty() ? "it is empty" : ""); };
-  command->add_option("--with-log", with_log, "go on with the log in this stopped member's data directory or --wal-dir")
+  command
+      ->add_option("--with-log", with_logs,
+                   "go on with the log in this stopped member's data directory or --wal-dir; may be repeated")
       ->check(not_empty);
   command->add_option("--encryption-key-file", encryption.file, "encrypt the directory with the key in this file")
       ->check(not_empty);
@@ -58,14 +60,14 @@ Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
   options->advances_revision = advance_revision;
   options->keeps_leases = keep_leases;
   options->ends_migration = !keep_migrating;
-  options->with_log = with_log;
+  options->with_logs = with_logs;
   return Outcome::Ok();
 }
 
 void ReportRestored(Context& context, const server::RestoreOptions& options, const server::Restored& restored) {
   if (restored.last_log_index != 0) context.err << "replayed the log to entry " << restored.last_log_index << "\n";
   if (!restored.log_warning.empty())
-    context.err << "Warning: " << restored.log_warning << "; the log of another member may reach further\n";
+    context.err << "Warning: " << restored.log_warning << "; add the logs of the other members, if there are any\n";
   context.err << "restored " << restored.keys << " keys and " << restored.leases << " leases at revision "
               << restored.revision << " into " << options.data_dir << ": member "
               << absl::StrCat(absl::Hex(restored.member_id)) << " of cluster "

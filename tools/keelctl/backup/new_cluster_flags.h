@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "server/member/restore/restore.h"
 #include "tools/keelctl/cli.h"
@@ -22,7 +23,7 @@ struct NewClusterFlags {
   bool keep_leases = false;
   bool keep_migrating = false;
   server::KeySources encryption;
-  std::string with_log = {};
+  std::vector<std::string> with_logs = {};
 
   // Adds the flags to `command`. This object must stay alive until they are parsed.
   void AddTo(CLI::App* command);
