@@ -79,7 +79,11 @@ std::vector<PeerAddress> HintsOf(const Config& config, const Bootstrapped& membe
   const bool as_founded = first.cluster_id == member.identity.cluster_id && first.self == member.identity.member_id;
   const bool flags_tell_more = config.initial_cluster_given && !as_founded;
   // Another member may have taken the address that this one has left.
-  const std::vector<Url> vacated = HasMoved(config, member) ? ListedUrls(member) : std::vector<Url>();
+  std::vector<Url> vacated;
+  if (HasMoved(config, member)) {
+    const std::optional<PeerUrls> settled = ReadSettledUrls(member.data_dir->path());
+    vacated = settled.has_value() ? UsableUrls(*settled) : ListedUrls(member);
+  }
   if (flags_tell_more && config.initial_cluster_state == InitialClusterState::kNew) {
     KEEL_LOG_INFO("keeping the cluster in the data directory; the --initial-cluster flags describe another one",
                   {{"data-dir", config.data_dir}, {"cluster-id", HexId(member.identity.cluster_id)}});
@@ -112,13 +116,16 @@ bool HasMoved(const Config& config, const Bootstrapped& member) {
   const auto is_first = [&](const std::vector<Url>& urls) {
     return ComputeMemberId(urls, config.initial_cluster_token) == member.identity.member_id;
   };
+  const std::vector<raft::MembershipRecord>& changes = member.log->recovered().memberships;
   const auto voters = std::ranges::count_if(member.store->members(), [](const auto& record) { return record.votes(); });
-  return HasMoved(OwnAddress{.flags = UrlTexts(config.initial_advertise_peer_urls),
-                             .listed = UrlTexts(listed),
-                             .settled = settled,
-                             .flags_are_first = is_first(config.initial_advertise_peer_urls),
-                             .listed_are_first = is_first(listed),
-                             .alone = member.is_forced || voters == 1});
+  return HasMoved(
+      OwnAddress{.flags = UrlTexts(config.initial_advertise_peer_urls),
+                 .listed = UrlTexts(listed),
+                 .settled = settled,
+                 .flags_are_first = is_first(config.initial_advertise_peer_urls),
+                 .listed_are_first = is_first(listed),
+                 .list_may_change = !changes.empty() && changes.back().index.value() > member.store->applied().index,
+                 .alone = member.is_forced || voters == 1});
 }
 
 }  // namespace keel::server

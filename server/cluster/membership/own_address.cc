@@ -17,7 +17,8 @@ std::string SettledPath(const std::string& data_dir) { return absl::StrCat(data_
 }  // namespace
 
 bool HasMoved(const OwnAddress& address) {
-  if (address.flags.empty() || address.flags == address.listed) return false;
+  if (address.flags.empty()) return false;
+  if (address.flags == address.listed && !(address.list_may_change && address.settled.has_value())) return false;
   if (address.settled.has_value()) return *address.settled != address.flags;
   // Older versions did not save the flags. Assumes a move if the flags differ from the member's original URLs, and
   // either the list still has the originals or this is the only voter.

@@ -22,7 +22,8 @@ struct OwnAddress {
   // These say whether `flags` and `listed` are the member's original URLs, from which its id was computed.
   bool flags_are_first = false;
   bool listed_are_first = false;
-  bool alone = false;  // This member is the only voter.
+  bool list_may_change = false;  // The log has a change of the members that `listed` does not show yet.
+  bool alone = false;            // This member is the only voter.
 };
 
 // Returns true if the member has moved to the URLs in its flags, so that the member list must be updated.

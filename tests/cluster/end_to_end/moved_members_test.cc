@@ -140,6 +140,24 @@ TEST_F(MovedMembersTest, TwoExchangeTheirAddressesWithoutTheThirdAndWithTheFirst
   for (const int i : {0, 1}) ExpectServing(i);
 }
 
+// After a crash the state still has the first addresses, and only the log has the exchanged ones.
+TEST_F(MovedMembersTest, TwoExchangeTheirAddressesBackAfterACrash) {
+  Begin(3);
+  for (int i = 0; i < 3; ++i) {
+    cluster_->Signal(i, SIGTERM);
+    ASSERT_TRUE(cluster_->process(i).Wait(kMovePatience).has_value());
+  }
+  std::swap(at_[0], at_[1]);
+  for (int i = 0; i < 3; ++i) StartMoved(i);
+  for (int i = 0; i < 3; ++i) ExpectServing(i);
+  ExpectListed(at_);
+  for (int i = 0; i < 3; ++i) cluster_->Kill(i);
+  std::swap(at_[0], at_[1]);
+  for (const int i : {0, 1}) StartMoved(i);
+  for (const int i : {0, 1}) ExpectServing(i);
+  ExpectListed(at_);
+}
+
 TEST_F(MovedMembersTest, AMemberAloneComesBackElsewhere) {
   Begin(1);
   cluster_->Kill(0);
