@@ -12,6 +12,7 @@
 #include "base/links.h"
 #include "base/processors.h"
 #include "base/status_macros.h"
+#include "server/cluster/healing/decision.h"
 #include "server/member/bootstrap.h"
 #include "server/member/joining/first_state.h"
 #include "server/member/joining/join_flags.h"
@@ -21,6 +22,7 @@
 #include "server/member/member_auth.h"
 #include "server/member/member_encryption.h"
 #include "server/member/member_tls.h"
+#include "server/member/start/last_place.h"
 #include "server/member/start/lost_identity.h"
 #include "server/transport/http/client_listener.h"
 #include "server/transport/net/listen_socket.h"
@@ -114,6 +116,15 @@ absl::StatusOr<std::optional<storage::MemberIdentity>> IdentityAtStart(const Con
   return lost.has_value() ? lost : storage::DataDir::ReadIdentity(config.data_dir);
 }
 
+// REQUIRES: the data directory is a DrillCopy, because opening its state changes it.
+absl::Status CheckPortsOfDrill(const Config& config) {
+  JoinFile join_file(config.data_dir);
+  KEEL_RETURN_IF_ERROR(join_file.Read());
+  const auto store = storage::StateStore::Open({.dir = config.data_dir + "/state"});
+  const std::string shared = FindSharedAddress(config, join_file.record(), store.ok() ? store->get() : nullptr);
+  return shared.empty() ? absl::OkStatus() : absl::FailedPreconditionError(SharedAddressText(shared));
+}
+
 }  // namespace
 
 absl::Status CheckFreeDescriptors() {
@@ -155,7 +166,8 @@ absl::Status CheckStart(Config config) {
   }
   KEEL_RETURN_IF_ERROR(storage::CheckLogFormat(config.data_dir + "/log"));
   if (storage::CanRepairCurrentFiles(config.data_dir + "/state")) return absl::OkStatus();
-  return storage::CheckStateFormat(config.data_dir + "/state");
+  KEEL_RETURN_IF_ERROR(storage::CheckStateFormat(config.data_dir + "/state"));
+  return config.drill ? CheckPortsOfDrill(config) : absl::OkStatus();
 }
 
 }  // namespace keel::server

@@ -180,10 +180,7 @@ class StartRules {
   // The original's peers and clients must not take the drill for it.
   Verdict Drill() const {
     if (!flags_.drills || now_.record.is_drill()) return std::nullopt;
-    if (!now_.shared_address.empty()) {
-      return Decision{kRefuse, absl::StrCat("--drill needs ports of its own, but an original member has that of ",
-                                            now_.shared_address, "; choose other ports, as with --address")};
-    }
+    if (!now_.shared_address.empty()) return Decision{kRefuse, SharedAddressText(now_.shared_address)};
     return HasState(own_) && (now_.is_removed || own_.is_unlisted()) ? Verdict(Decision{kTakeSeat}) : std::nullopt;
   }
 
@@ -481,26 +478,15 @@ class StartRules {
           .reason = witness->name() + " has committed entries that the voters lack, so some are older copies",
           .witness = witness->name()};
     }
-    if (!(own_.is_set_back() || own_.is_superseded()) || Leader() != nullptr || fellows_.NextSetBack() == &own_ ||
-        IsOnlyMisplaced())
+    if (!(own_.is_set_back() || own_.is_superseded()) || Leader() != nullptr || fellows_.NextSetBack() == &own_)
       return std::nullopt;
     if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;
     return Decision{kWait, TroubleOf(own_) + "; it waits for the members that may hold later writes"};
   }
 
-  // Directories that have changed places have forgotten nothing, if this one or a voter has what the note has seen.
-  bool IsOnlyMisplaced() const {
-    if (!now_.has_fellows_note || now_.record.has_witness() || own_.is_superseded() || own_.has_missed_rollback())
-      return false;
-    return fellows_.Newest([this](const Standing& each) {
-      return (&each == &own_ || (CanVote(each) && IsVoter(each))) && each.last_index() >= own_.synced_index();
-    }) != nullptr;
-  }
-
   // Without a rollback, the cluster would give out revisions and fencing tokens a second time.
   Decision RunOlderCopy() const {
-    Decision decision{kRun, IsOnlyMisplaced() ? "another member's directory has run in the place of this one"
-                                              : "starting from an older copy of the data directory"};
+    Decision decision{kRun, "starting from an older copy of the data directory"};
     const Standing* const debtor = fellows_.Newest(&Standing::unasked_rollback_id);
     const Standing* const proof = fellows_.ProofOfGoingBack();
     // The data of a former release opens unchanged, however often it is copied to the same place.
@@ -599,6 +585,11 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
 }
 
 }  // namespace
+
+std::string SharedAddressText(const std::string& url) {
+  return absl::StrCat("--drill needs ports of its own, but an original member has that of ", url,
+                      "; choose other ports, as with --address");
+}
 
 Decision Decide(const Situation& situation, const Survey& survey) { return StartRules(situation, survey).Apply(); }
 

@@ -6,7 +6,7 @@ import pathlib
 import re
 import shutil
 
-from harness import KEELCTL, Server, must, write
+from harness import KEELCTL, Server, must, run, write
 from outage_test import OutageCase, kill, spoil_log
 
 
@@ -43,6 +43,8 @@ class DrillTest(OutageCase):
             f"--listen-consul-urls={consul}",
         ):
             self.assertIn("an original member has that of", self.refusal(a.name, flag))
+        check = Server(self, "--drill", f"--data-dir={a.name}", f"--advertise-client-urls={members[1].url}")
+        self.assertIn("an original member has that of", run(*check.argv(), "--check").text)
         self.assertIn("needs a new --audit-log", self.refusal(a.name, f"--audit-log={a.name}.log"))
         write("settings", "".join(f"{name}: {value}\n" for name, value in a.settings.items()))
         self.assertIn("--drill would be ignored", self.refusal(a.name, "--config-file=settings"))
