@@ -31,13 +31,6 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
     if (member->state() == joining::Standing::MISSING) remedies.push_back("mount the state of " + member->name());
     if (member->is_outdated()) remedies.push_back("start " + member->name() + " on its latest directory");
     if (member->log() == joining::Standing::MISSING) remedies.push_back("mount the log of " + member->name());
-    for (const joining::Standing::Member& listed : member->members()) {
-      const bool is_anothers =
-          listed.id() == member->member_id() && !listed.name().empty() && listed.name() != member->name();
-      if (member->is_set_back() && is_anothers)
-        remedies.push_back(
-            absl::StrCat("give ", member->name(), " its own directory in place of that of ", listed.name()));
-    }
   }
   std::ranges::sort(remedies);
   remedies.erase(std::unique(remedies.begin(), remedies.end()), remedies.end());
@@ -141,7 +134,7 @@ std::string HowToSettle(const joining::Standing& member) {
   if (HidesLog(member)) return absl::StrCat("restart ", member.name(), " with the newer version");
   if (member.state() == joining::Standing::UNREADABLE)
     return "mend the cause that is named in the log of " + member.name() +
-           ", such as a wrong mount, an older copy or missing rights";
+           ", such as a wrong mount or directory, an older copy or missing rights";
   return "wait until a peer's state has been copied to " + member.name();
 }
 

@@ -381,9 +381,6 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   if (note->directory_id != own.directory_id()) {
     // A fresh restore has never been started.
     if (starts > 0 && note->has_served) AddDamage("another directory has run here since, according to " + note->path);
-    found_.has_fellows_note =
-        note->cluster_id == own.cluster_id() &&
-        std::ranges::count(own.members(), note->directory_id, &Standing::Member::directory_id) > 0;
     own.set_has_missed_rollback(note->restored_revision > member_->store->current_revision().value());
   } else if (starts <= note->starts && own.last_index() < note->applied_index) {
     AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ",

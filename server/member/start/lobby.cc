@@ -337,7 +337,7 @@ class Lobby {
       return Finish(data_.Create(std::nullopt));
     } else {
       const absl::Status restored = RestoreFirstState(config_, RevisionLeftInArchives(found, survey), &gone_back_);
-      if (restored.ok()) return restored;
+      if (restored.ok()) return absl::OkStatus();
       KEEL_RETURN_IF_ERROR(Wait(situation, kNotRestored, restored.message()));
     }
     absl::SleepFor(kPauseAfterFailure);

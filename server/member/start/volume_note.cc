@@ -228,6 +228,14 @@ bool NoteForce(const Config& config) {
 
 std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found) {
   using joining::Standing;
+  const std::string or_else = absl::StrCat(", or remove ", note.path, " to go on without what this member had");
+  // It would take this member's name, address and note, and a copy of it would pass for the other member's latest.
+  for (const auto& [name, directory_id] : note.members) {
+    if (directory_id != 0 && directory_id == found.own.directory_id() && name != config.name &&
+        !config.force_new_cluster)
+      return absl::StrCat(config.data_dir, " is the data directory of ", name, "; give ", config.name, " its own",
+                          or_else);
+  }
   const bool is_same = found.own.directory_id() == note.directory_id;
   // A fresh restore has never been started, and is the operator's will.
   const bool is_foreign = !is_same && found.starts > 0;
@@ -242,7 +250,6 @@ std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNot
     const std::optional<VolumePlace> now = is_absent[i] || is_older[i] ? FindVolumePlace(part) : std::nullopt;
     if (!now.has_value()) continue;
     const VolumePlace& noted = note.places[i];
-    const std::string or_else = absl::StrCat(", or remove ", note.path, " to go on without what this member had");
     if (LacksMount(noted, *now))
       return absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it", or_else);
     const bool has_moved = now->within != noted.within || now->mounts > std::max<size_t>(noted.mounts, 1);

@@ -139,54 +139,41 @@ class OlderCopiesTest(OutageCase):
         kill(twin)
         self.assertTrue(self.has(*self.launch(b)))
 
-    def test_swapped_directories_serve_also_when_they_are_swapped_back(self):
+    def test_swapped_directories_wait_and_serve_once_they_are_swapped_back(self):
         for a, b, c in self.members(3, *QUICK), self.static(3):
             self.put_everywhere("kept", *self.launch(a, b, c))
-            c.stop()
-            for key in "swapped", "swapped back":
-                for member in a, b:
-                    member.stop()
-                    if "join" not in member.settings:
-                        member.set("--initial-cluster-state=existing")
-                for source, target in (a.name, "aside"), (b.name, a.name), ("aside", b.name):
-                    os.rename(source, target)
-                self.put_everywhere(key, *self.launch(a, b))
-            self.assertEqual((self.has(a), self.has(b, "swapped")), (True, True))
+            for member in c, a, b:
+                member.stop()
+                if "join" not in member.settings:
+                    member.set("--initial-cluster-state=existing")
+            swap = f"mv {a.name} aside && mv {b.name} {a.name} && mv aside {b.name}"
+            must("sh", "-c", swap)
+            for member in a, b:
+                member.launch()
+            for member, other in (a, b), (b, a):
+                self.says(member, f"{member.name} is the data directory of {other.settings['name']}")
+            self.advice("such as a wrong mount or directory", a, b)
+            kill(a, b)
+            must("sh", "-c", swap)
+            self.put_everywhere("later", *self.launch(a, b))
+            self.assertTrue(self.has(b))
             kill(a, b)
 
-    def test_another_members_older_copy_waits_for_a_voter_that_has_the_noted_writes(self):
+    def test_a_copy_of_another_members_directory_does_not_vote_beside_a_leader(self):
         a, b, c = members = self.launch(*self.members(3, *QUICK))
-        self.put_everywhere("early", *members)
-        c.stop()
-        b.stop()
-        shutil.copytree(b.name, b.name + ".copy")
-        self.put_everywhere("kept", *self.launch(b), a)
+        self.put_everywhere("kept", *members)
         a.stop()
         b.stop()
-        os.rename(a.name, "own")
-        os.rename(b.name + ".copy", a.name)
-        a.launch()
-        c.launch()
-        self.advice("give n9 its own directory in place of that of n10", a, c)
-        kill(a)
-        shutil.rmtree(a.name)
-        os.rename("own", a.name)
-        self.launch(a)
-        self.assertTrue(self.has(c))
-
-    def test_a_member_returns_to_its_own_directory_after_a_run_on_anothers(self):
-        a, b, c = members = self.launch(*self.static(3))
-        self.put_everywhere("early", *members)
-        a.stop()
-        b.stop()
-        b.set("--initial-cluster-state=existing")
         os.rename(b.name, "own")
-        os.rename(a.name, b.name)
-        self.put_everywhere("kept", *self.launch(b), c)
-        b.stop()
+        shutil.copytree(a.name, b.name)
+        b.launch()
+        self.says(b, "is the data directory of n9")
+        self.put_everywhere("later", *self.launch(a), c)
+        kill(b)
         shutil.rmtree(b.name)
         os.rename("own", b.name)
-        self.assertTrue(self.has(*self.launch(b)))
+        self.assertTrue(self.has(*self.launch(b), "later"))
+        self.assertEqual(sorted(listed(c)), ["n10", "n11", "n9"])
 
     def test_a_current_log_brings_older_directories_up_to_date(self):
         for size in 1, 3:
