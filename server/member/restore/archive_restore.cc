@@ -132,7 +132,7 @@ bool IsEncrypted(const archive::Plan& plan) {
 archive::Target FirstTarget(const ArchiveRestoreOptions& options) {
   if (const auto* time = std::get_if<archive::ToTime>(&options.target)) return *time;
   if (const auto* revision = std::get_if<archive::ToRevision>(&options.target)) return *revision;
-  return archive::ToEnd();
+  return archive::ToEnd{.may_stop_at_gap = !options.member.with_logs.empty()};
 }
 
 }  // namespace

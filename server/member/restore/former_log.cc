@@ -1,6 +1,8 @@
 #include "server/member/restore/former_log.h"
 
+#include <algorithm>
 #include <filesystem>
+#include <ranges>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/cluster/founding/founding_file.h"
@@ -23,7 +25,10 @@ absl::Status CheckSegments(const FormerLog& log, const storage::Keyring& keys) {
     KEEL_ASSIGN_OR_RETURN(const auto file, storage::Disk::Real().Open(path));
     const std::string id = storage::KeyIdOf(path, storage::ReadHead(*file).value_or("")).value_or("");
     if (!id.empty() && keys.Find(id) == nullptr)
-      return UnusableLog(log, absl::StrCat("is encrypted with the key ", id, "; give it with --encryption-key-file"));
+      return UnusableLog(
+          log, absl::StrCat("is encrypted with the key ", id,
+                            keys.empty() ? "; give it with --encryption-key-file"
+                                         : "; give that one with --encryption-key-file, or leave this log out"));
   }
   return absl::OkStatus();
 }
@@ -42,6 +47,7 @@ absl::StatusOr<FormerLog> FindFormerLog(const std::string& path, const storage::
   log.identity = storage::DataDir::ReadIdentity(path).value_or(std::nullopt);
   if (!log.identity.has_value()) return log;
   log.founding_id = FoundingFile::ReadId(&storage::Disk::Real(), path, nullptr, {}).value_or(std::nullopt);
+  log.hash = ReadAppliedHash(path, log.identity->directory_id);
   JoinFile join_file(path);
   join_file.Read().IgnoreError();
   log.ancestry = MergeAncestries(join_file.record().ancestry(),
@@ -49,14 +55,13 @@ absl::StatusOr<FormerLog> FindFormerLog(const std::string& path, const storage::
   return log;
 }
 
-absl::Status CheckBelongTogether(const FormerLog& one, const FormerLog& other) {
+absl::Status CheckMayGoTogether(const FormerLog& one, const FormerLog& other) {
   for (const FormerLog* const log : {&one, &other}) {
     if (!log->founding_id.has_value())
       return UnusableLog(*log, "is no member's data directory; only those can be joined to another log");
   }
-  if (one.founding_id == other.founding_id && !MayHaveForked(one.ancestry, other.ancestry)) return absl::OkStatus();
-  return UnusableLog(other, absl::StrCat("is of another cluster than ", one.given,
-                                         ", or of another side after a recovery or a fork; leave one of them out"));
+  if (one.founding_id != other.founding_id || !MayHaveForked(one.ancestry, other.ancestry)) return absl::OkStatus();
+  return UnusableLog(other, absl::StrCat("is of another side of a fork than ", one.given, "; leave one of them out"));
 }
 
 }  // namespace
@@ -65,15 +70,17 @@ absl::Status UnusableLog(const FormerLog& log, const std::string& why) {
   return absl::FailedPreconditionError(absl::StrCat("--with-log=", log.given, " ", why));
 }
 
-absl::StatusOr<std::vector<FormerLog>> FindFormerLogs(const std::vector<std::string>& paths,
-                                                      const storage::Keyring& keys) {
-  std::vector<FormerLog> logs;
+absl::StatusOr<std::vector<FormerCluster>> FindFormerLogs(const std::vector<std::string>& paths,
+                                                          const storage::Keyring& keys) {
+  std::vector<FormerCluster> clusters;
   for (const std::string& path : paths) {
     KEEL_ASSIGN_OR_RETURN(FormerLog log, FindFormerLog(path, keys));
-    for (const FormerLog& earlier : logs) KEEL_RETURN_IF_ERROR(CheckBelongTogether(earlier, log));
-    logs.push_back(std::move(log));
+    for (const FormerLog& earlier : clusters | std::views::join) KEEL_RETURN_IF_ERROR(CheckMayGoTogether(earlier, log));
+    const auto own = std::ranges::find(clusters, log.founding_id,
+                                       [](const FormerCluster& each) { return each.front().founding_id; });
+    (own != clusters.end() ? *own : clusters.emplace_back()).push_back(std::move(log));
   }
-  return logs;
+  return clusters;
 }
 
 absl::StatusOr<std::unique_ptr<storage::LogClaim>> ClaimFormerLog(const FormerLog& log, uint64_t owner) {

@@ -11,6 +11,7 @@
 #include "storage/data_dir.h"
 #include "storage/encryption/keyring.h"
 #include "storage/log_claim.h"
+#include "storage/state/hash_trail.h"
 
 namespace keel::server {
 
@@ -21,12 +22,16 @@ struct FormerLog {
   std::optional<storage::MemberIdentity> identity = {};
   std::optional<uint64_t> founding_id = {};
   joining::Ancestry ancestry = {};
+  std::optional<storage::HashSample> hash = {};  // The member's state has had it.
 };
 
-// Fails if a path holds no log, or one that `keys` do not open. Several logs must be of one founding and one side of
-// any fork, because indexes and terms repeat elsewhere.
-absl::StatusOr<std::vector<FormerLog>> FindFormerLogs(const std::vector<std::string>& paths,
-                                                      const storage::Keyring& keys);
+// These logs are of one founding and of one side of any fork, so equal indexes and terms mean equal entries.
+using FormerCluster = std::vector<FormerLog>;
+
+// Groups the logs by founding, in the order of `paths`. Fails if a path holds no log, or one that `keys` do not open,
+// or if the logs of a founding have forked.
+absl::StatusOr<std::vector<FormerCluster>> FindFormerLogs(const std::vector<std::string>& paths,
+                                                          const storage::Keyring& keys);
 
 // Keeps a member from starting on the log. Fails if one runs on it, or if it is not that of the directory `owner`.
 absl::StatusOr<std::unique_ptr<storage::LogClaim>> ClaimFormerLog(const FormerLog& log, uint64_t owner);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <span>
 #include <vector>
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
@@ -44,8 +45,7 @@ absl::Status FoundAsBefore(const RestoreOptions& options, const FormerLog& log, 
 }
 
 // With --join, only the directory of the member that has formed the cluster can repeat the founding.
-absl::Status FoundAsBefore(const RestoreOptions& options, const std::vector<FormerLog>& logs,
-                           storage::StateStore* store) {
+absl::Status FoundAsBefore(const RestoreOptions& options, const FormerCluster& logs, storage::StateStore* store) {
   const auto former = std::ranges::find_if(logs, [](const FormerLog& log) {
     return log.identity.has_value() && ComputeClusterId({log.identity->member_id}) == log.identity->cluster_id;
   });
@@ -62,14 +62,22 @@ uint64_t KnownOwnerOf(const FormerLog& log, const storage::StateStore& store) {
 }
 
 // A log of a version before 0.4 has no mark, so only its entries can speak against it.
-bool KnowsAny(const std::vector<FormerLog>& logs, const storage::StateStore& store) {
+bool KnowsAny(const FormerCluster& logs, const storage::StateStore& store) {
   return store.bootstrapped() && std::ranges::any_of(logs, [&store](const FormerLog& log) {
            return !absl::IsUnavailable(storage::LogClaim::Take(log.dir, KnownOwnerOf(log, store)).status());
          });
 }
 
+// Returns true if the logs' cluster was restored from `store`, which then is its first state.
+absl::StatusOr<bool> RepeatRestore(const RestoreOptions& options, const FormerCluster& logs,
+                                   const std::function<absl::Status()>& adjust, storage::StateStore* store) {
+  if (FoundAsBefore(options, logs, store).ok()) return true;
+  KEEL_RETURN_IF_ERROR(adjust());
+  return FoundAsBefore(options, logs, store).ok();
+}
+
 // Fails unless `store` is a backup of the logs' cluster, or can be made the state from which that was restored.
-absl::Status LeadUpTo(const RestoreOptions& options, const std::vector<FormerLog>& logs,
+absl::Status LeadUpTo(const RestoreOptions& options, const FormerCluster& logs,
                       const std::function<absl::Status()>& adjust, storage::StateStore* store) {
   if (KnowsAny(logs, *store)) {
     if (!options.ends_early) return absl::OkStatus();
@@ -77,9 +85,8 @@ absl::Status LeadUpTo(const RestoreOptions& options, const std::vector<FormerLog
                        "goes on to the end of the log, so it takes an earlier moment only if its cluster was restored "
                        "to that");
   }
-  if (FoundAsBefore(options, logs, store).ok()) return absl::OkStatus();
-  KEEL_RETURN_IF_ERROR(adjust());
-  if (FoundAsBefore(options, logs, store).ok()) return absl::OkStatus();
+  KEEL_ASSIGN_OR_RETURN(const bool is_origin, RepeatRestore(options, logs, adjust, store));
+  if (is_origin) return absl::OkStatus();
   return UnusableLog(logs.front(),
                      "is not the log of a member that the backup knows; add the log of an earlier member, or name a "
                      "later backup. If the cluster was restored or imported from this one, repeat all flags of that "
@@ -90,6 +97,7 @@ struct ReadLog {
   const FormerLog* source = nullptr;
   std::unique_ptr<storage::LogClaim> claim;
   std::vector<storage::LogRun> runs;
+  raft::Index end_as_read;  // `runs` lack the entries that are known to be replaced.
   LogSalvage salvage = {};  // The other logs fill its gaps.
 };
 
@@ -98,7 +106,16 @@ using LogRank = std::pair<raft::Term, raft::Index>;
 LogRank RankOfRun(const storage::LogRun& run) { return {run.TermAt(run.last()).value_or(raft::Term()), run.last()}; }
 LogRank RankOfLog(const ReadLog& log) { return log.runs.empty() ? LogRank() : RankOfRun(log.runs.back()); }
 
-absl::StatusOr<std::vector<ReadLog>> ReadLogs(const RestoreOptions& options, const std::vector<FormerLog>& logs,
+// A deposed leader's log may end with entries in whose place a later term has committed others.
+void DropReplacedEntries(const joining::Ancestry& committed, storage::LogRun* run) {
+  for (const joining::Ancestry::Term& term : committed.terms()) {
+    while (run->last().value() >= term.first_index() && !run->entries.empty() &&
+           run->entries.back().id.term.value() < term.term())
+      run->entries.pop_back();
+  }
+}
+
+absl::StatusOr<std::vector<ReadLog>> ReadLogs(const RestoreOptions& options, const FormerCluster& logs,
                                               const storage::StateStore& store, raft::EntryId applied) {
   std::vector<ReadLog> read;
   BorrowedRuns all;
@@ -108,10 +125,15 @@ absl::StatusOr<std::vector<ReadLog>> ReadLogs(const RestoreOptions& options, con
         auto claim, ClaimFormerLog(log, known != 0 || !log.identity.has_value() ? known : log.identity->directory_id));
     const storage::KeyScope key_scope(log.dir, options.keys);
     KEEL_ASSIGN_OR_RETURN(auto runs, storage::ReadLogRuns(storage::Disk::Real(), log.dir, applied.index));
+    const raft::Index end = runs.empty() ? raft::Index() : runs.back().last();
+    for (storage::LogRun& run : runs) {
+      for (const FormerLog& witness : logs) DropReplacedEntries(witness.ancestry, &run);
+    }
+    std::erase_if(runs, [](const storage::LogRun& run) { return run.entries.empty(); });
     for (const storage::LogRun& run : runs) {
       if (logs.size() > 1) all.insert({{run.before, read.size()}, run});
     }
-    read.push_back({.source = &log, .claim = std::move(claim), .runs = std::move(runs)});
+    read.push_back({.source = &log, .claim = std::move(claim), .runs = std::move(runs), .end_as_read = end});
   }
   for (ReadLog& each : read) each.salvage = SalvageLog(applied, each.runs, all, {});
   return read;
@@ -127,7 +149,7 @@ absl::StatusOr<std::string> WhyLogMayHaveMore(const RestoreOptions& options, con
   }
   storage::Disk& disk = storage::Disk::Real();
   KEEL_ASSIGN_OR_RETURN(const auto vote, storage::VoteFile(&disk, name + "/" + storage::kVoteName).Read());
-  if (vote.has_value() && vote->last > std::max(best.last(), RankOfLog(read).second))
+  if (vote.has_value() && vote->last > std::max(best.last(), read.end_as_read))
     return absl::StrCat(name, " had reached entry ", vote->last.value(), ", but its end is damaged or missing");
   const storage::KeyScope key_scope(read.source->dir, options.keys);
   KEEL_ASSIGN_OR_RETURN(const storage::RecoveredLog log, storage::RecoverLog(disk, read.source->dir));
@@ -136,30 +158,40 @@ absl::StatusOr<std::string> WhyLogMayHaveMore(const RestoreOptions& options, con
   return log.damage.ok() || !may_be_last ? "" : absl::StrCat("later entries may be lost: ", log.damage.message());
 }
 
-}  // namespace
-
-absl::Status MakeInitialState(const RestoreOptions& options, const std::string& dir) {
-  const std::string work = dir + "-initial";
-  const absl::Cleanup remove_work = [&work] {
-    std::error_code ignored;
-    std::filesystem::remove_all(work, ignored);
-  };
-  KEEL_ASSIGN_OR_RETURN(const std::vector<FormerLog> logs, FindFormerLogs(options.with_logs, options.keys));
-  KEEL_ASSIGN_OR_RETURN(const auto store, storage::StateStore::Open({.dir = work}));
-  KEEL_RETURN_IF_ERROR(FoundAsBefore(options, logs, store.get()));
-  return store->Checkpoint(dir).status();
+// Older copies of a cluster's directories can use a term a second time. A backup of one side then seems to lead up to a
+// log of the other, and only the running hash shows that it does not.
+absl::Status ReplayAndCompare(const storage::LogRun& log, FormerCluster logs, storage::StateStore* store) {
+  std::erase_if(logs, [&log](const FormerLog& each) {
+    return !each.hash.has_value() || !log.TermAt(raft::Index(each.hash->index)).has_value();
+  });
+  std::ranges::sort(logs, {}, [](const FormerLog& each) { return each.hash.value_or(storage::HashSample()).index; });
+  std::span<const raft::Entry> rest = log.entries;
+  for (const FormerLog& each : logs) {
+    const storage::HashSample noted = each.hash.value_or(storage::HashSample());
+    const size_t count = noted.index - store->applied().index;
+    KEEL_RETURN_IF_ERROR(ReplayEntries(rest.first(count), store));
+    rest = rest.subspan(count);
+    if (store->hash_samples().back() == noted) continue;
+    return UnusableLog(each,
+                       absl::StrCat("had another state at entry ", noted.index,
+                                    " than the backup leads to; name a backup of its own side, or one from before "
+                                    "the two parted. If that member's state was corrupt, name its folder log alone"));
+  }
+  return ReplayEntries(rest, store);
 }
 
-absl::Status ReplayMemberLogs(const RestoreOptions& options, const std::function<absl::Status()>& adjust,
-                              storage::StateStore* store, Restored* restored) {
-  KEEL_ASSIGN_OR_RETURN(const std::vector<FormerLog> logs, FindFormerLogs(options.with_logs, options.keys));
-  KEEL_RETURN_IF_ERROR(LeadUpTo(options, logs, adjust, store));
+absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& logs, storage::StateStore* store,
+                           Restored* restored) {
   const raft::EntryId applied{raft::Term(store->applied().term), raft::Index(store->applied().index)};
   KEEL_ASSIGN_OR_RETURN(const std::vector<ReadLog> read, ReadLogs(options, logs, *store, applied));
   const ReadLog& newest = *std::ranges::max_element(read, {}, RankOfLog);
-  if (newest.runs.empty())
-    return UnusableLog(logs.front(),
-                       absl::StrCat("has no entry after ", applied.index.value(), "; leave the flag out"));
+  if (newest.runs.empty()) {
+    return UnusableLog(
+        logs.front(),
+        absl::StrCat("has no entry after ", applied.index.value(),
+                     ". If its member has only lagged, leave the flag out. After a recovery or a start on "
+                     "older copies it may have other writes, which an earlier backup keeps"));
+  }
   const storage::LogRun& best =
       std::ranges::max_element(read, {}, [](const auto& each) { return RankOfRun(each.salvage.log); })->salvage.log;
   if (best.entries.empty() && newest.salvage.resumes_after <= applied.index) {
@@ -179,7 +211,37 @@ absl::Status ReplayMemberLogs(const RestoreOptions& options, const std::function
     KEEL_ASSIGN_OR_RETURN(restored->log_warning, WhyLogMayHaveMore(options, each, best));
     if (!restored->log_warning.empty()) break;
   }
-  return ReplayEntries(best.entries, store);
+  return ReplayAndCompare(best, logs, store);
+}
+
+}  // namespace
+
+absl::Status MakeInitialState(const RestoreOptions& options, const std::string& dir) {
+  const std::string work = dir + "-initial";
+  const absl::Cleanup remove_work = [&work] {
+    std::error_code ignored;
+    std::filesystem::remove_all(work, ignored);
+  };
+  KEEL_ASSIGN_OR_RETURN(const std::vector<FormerCluster> clusters, FindFormerLogs(options.with_logs, options.keys));
+  KEEL_ASSIGN_OR_RETURN(const auto store, storage::StateStore::Open({.dir = work}));
+  KEEL_RETURN_IF_ERROR(FoundAsBefore(options, clusters.front(), store.get()));
+  return store->Checkpoint(dir).status();
+}
+
+absl::Status ReplayMemberLogs(const RestoreOptions& options, const std::function<absl::Status()>& adjust,
+                              storage::StateStore* store, Restored* restored) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<FormerCluster> clusters, FindFormerLogs(options.with_logs, options.keys));
+  for (const FormerCluster& logs : clusters) {
+    if (&logs == &clusters.front()) {
+      KEEL_RETURN_IF_ERROR(LeadUpTo(options, logs, adjust, store));
+    } else if (!RepeatRestore(options, logs, adjust, store).value_or(false)) {
+      return UnusableLog(logs.front(), absl::StrCat("is of another cluster than ", clusters.front().front().given,
+                                                    ", and was not restored from the logs that are named before it; "
+                                                    "name the older cluster first, or leave one of them out"));
+    }
+    KEEL_RETURN_IF_ERROR(ReplayCluster(options, logs, store, restored));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace keel::server

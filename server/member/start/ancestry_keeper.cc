@@ -23,7 +23,23 @@ std::string EncodeApplied(const joining::Ancestry::Term& term, const storage::Me
   return bytes;
 }
 
+std::string EncodeAppliedHash(storage::HashSample sample, uint64_t directory_id) {
+  std::string bytes;
+  for (const uint64_t field : {sample.index, sample.hash, directory_id}) AppendLittleEndian64(field, &bytes);
+  AppendLittleEndian32(Crc32c(bytes), &bytes);
+  return bytes;
+}
+
 }  // namespace
+
+std::optional<storage::HashSample> ReadAppliedHash(const std::string& data_dir, uint64_t directory_id) {
+  std::string bytes = storage::ReadWhole(storage::Disk::Real(), data_dir + "/" + storage::kAppliedName).value_or("");
+  bytes.erase(0, EncodeApplied({}, {}).size());
+  if (bytes.size() < EncodeAppliedHash({}, 0).size()) return std::nullopt;
+  const storage::HashSample sample{ReadLittleEndian64(bytes.data()),
+                                   ReadLittleEndian64(bytes.data() + sizeof(uint64_t))};
+  return bytes.starts_with(EncodeAppliedHash(sample, directory_id)) ? std::optional(sample) : std::nullopt;
+}
 
 absl::StatusOr<joining::Ancestry> ReadAppliedFile(const std::string& data_dir,
                                                   const storage::MemberIdentity& identity) {
@@ -79,7 +95,8 @@ absl::Status AncestryKeeper::Write(const joining::Ancestry::Term& newest) {
     auto opened = disk.Open(path);
     KEEL_ASSIGN_OR_RETURN(file_, absl::IsNotFound(opened.status()) ? disk.Create(path) : std::move(opened));
   }
-  KEEL_RETURN_IF_ERROR(file_->Write(0, EncodeApplied(newest, data_.identity)));
+  const std::string hash = EncodeAppliedHash(data_.store->hash_samples().back(), data_.identity.directory_id);
+  KEEL_RETURN_IF_ERROR(file_->Write(0, EncodeApplied(newest, data_.identity) + hash));
   written_ = {raft::Term(newest.term()), raft::Index(newest.last_index())};
   return absl::OkStatus();
 }

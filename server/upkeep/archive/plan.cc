@@ -88,8 +88,9 @@ class Router {
   }
 
  private:
-  absl::StatusOr<Plan> RouteTo(ToEnd) const {
-    if (coverage_.has_unreachable_end) return GapAfter(coverage_.windows.size() - 1, "the end of the archive");
+  absl::StatusOr<Plan> RouteTo(ToEnd end) const {
+    if (coverage_.has_unreachable_end && !end.may_stop_at_gap)
+      return GapAfter(coverage_.windows.size() - 1, "the end of the archive");
     return RouteToIndex(coverage_.windows.back().to.position.index);
   }
 

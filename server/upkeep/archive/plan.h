@@ -15,7 +15,9 @@
 
 namespace keel::server::archive {
 
-struct ToEnd {};
+struct ToEnd {
+  bool may_stop_at_gap = false;  // Something else has what follows.
+};
 // Restores everything that was applied at or before this time.
 struct ToTime {
   absl::Time time;

@@ -168,6 +168,47 @@ class WithLogTest(OutageCase):
         spoil_log(first, b"FIRST")
         spoil_log(second, b"SECOND")
         self.assertRegex(restore(a, "restore", log=f"{leader.name} {first.name} {second.name}"), r"^replayed the log to entry \d+\nrestored 3 keys")
+        # The later term is lost, but its member still knows that it has replaced the longer log's end.
+        for segment in pathlib.Path(second.name, "log").glob("0*.log"):
+            if b"FIRST" not in (content := segment.read_bytes()):
+                segment.unlink()
+            else:
+                segment.write_bytes(content[:content.index(b"FIRST") + 100])
+        self.assertRegex(restore(b, "restore", log=f"{leader.name} {second.name}"), "(?s)had reached entry.*restored 2 keys")
+
+    def test_a_backup_of_one_side_is_not_mixed_with_a_log_of_the_other_in_the_same_term(self):
+        (a,) = self.launch(*self.static(1))
+        self.put(a, "early")
+        a.stop()
+        shutil.copytree(a.name, "copy")
+        self.put(*self.launch(a), "one side")
+        a.do("snapshot", "save", "backup")
+        a.stop()
+        a.set("--data-dir=copy")
+        self.launch(a)
+        for number in range(5):
+            self.put(a, f"other side {number}")
+        a.stop()
+        self.assertIn("had another state at entry", restore(a, "snapshot", "restore", "backup", log="copy"))
+        self.assertIn("restored 6 keys", restore(a, "restore", log="copy"))
+
+    def test_a_log_covers_a_gap_in_the_archive_and_a_second_outage_needs_no_new_backup(self):
+        (a,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
+        pieces = []
+        for number in range(3):
+            self.put(a, f"key{number}")
+            archived = f"to revision {number + 2} "
+            self.wait(lambda archived=archived: archived in run(KEELCTL, "archive", "status", "archive").text)
+            pieces.append(set(glob.glob("archive/*.piece")))
+        lose_states(a)
+        for piece in pieces[1] - pieces[0]:
+            os.remove(piece)
+        self.assertIn("restored 3 keys", restore(a, "restore", "--from=archive", log=a.name))
+        a.set("--archive-dir=")
+        self.put(*self.launch(a))
+        kill(a)
+        os.rename(f"{a.name}.restored", "second")
+        self.assertIn("restored 4 keys", restore(a, "restore", "--from=archive", log=f"{a.name} second"))
 
     def test_an_imported_cluster_goes_on_from_the_file_of_etcd(self):
         source, a = self.static(1)[0], self.static(1)[0]
