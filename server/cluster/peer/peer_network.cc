@@ -497,11 +497,12 @@ class PeerNetworkImpl final : public PeerNetwork {
             .acknowledged = [this](const raftpb::PeerAck& ack) { LearnAddresses(ack); }});
   }
 
-  // By the list of members it is there. If that is news, it is newer than what the peer has said when it called.
+  // By the list of members it is there. That may be a replayed, earlier move, so what the peer has said when it called
+  // stays until the list agrees or the peer calls again.
   void List(Peer* peer, std::vector<Url> urls) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     if (peer->addresses.listed == urls) return;
     peer->addresses.listed = std::move(urls);
-    peer->addresses.moved_to.clear();
+    if (peer->addresses.moved_to == peer->addresses.listed) peer->addresses.moved_to.clear();
     peer->addresses.reported.clear();
     Readdress(peer);
   }

@@ -475,7 +475,9 @@ TEST_F(PeerNetworkTest, AMemberThatHasMovedIsDialledWhereItSays) {
   // Until the list follows.
   a->network->SetBook({.applied = 8, .membership_index = 5, .members = {RecordOf(b_, old)}});
   EXPECT_EQ(a->network->moved_to(b_), now) << "the list has not changed";
-  a->network->SetBook({.applied = 9, .membership_index = 9, .members = {RecordOf(b_, options.listen[0])}});
+  a->network->SetBook({.applied = 9, .membership_index = 9, .members = {RecordOf(b_, FreeUrl())}});
+  EXPECT_EQ(a->network->moved_to(b_), now) << "an earlier move is replayed";
+  a->network->SetBook({.applied = 10, .membership_index = 10, .members = {RecordOf(b_, options.listen[0])}});
   EXPECT_TRUE(a->network->moved_to(b_).empty());
   EXPECT_EQ(a->network->connected(), 1);
 }
