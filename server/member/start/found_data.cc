@@ -205,7 +205,8 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
   if (own.log() == Standing::MISSING) advice = FindPendingMount({dir + "/log"});
   if (note.has_value() && !advice.has_value()) {
     const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
-    advice = FindWrongVolume(config_, *note, {own, member_->identity.starts, log_end, config_.has_run});
+    advice = FindWrongVolume(config_, *note,
+                             {own, member_->identity.starts, log_end, config_.has_run, member_->identity.name});
   }
   if (note.has_value() && !advice.has_value() && is_empty && (note->has_served || !config_.join.empty()) &&
       storage::LogClaim::IsMarked(config_.wal_dir, note->directory_id) && !join_file_->record().has_left() &&

@@ -229,14 +229,14 @@ bool NoteForce(const Config& config) {
 std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found) {
   using joining::Standing;
   const std::string or_else = absl::StrCat(", or remove ", note.path, " to go on without what this member had");
-  // It would take this member's name, address and note, and a copy of it would pass for the other member's latest.
-  for (const auto& [name, directory_id] : note.members) {
-    if (directory_id != 0 && directory_id == found.own.directory_id() && name != config.name &&
-        !config.force_new_cluster)
-      return absl::StrCat(config.data_dir, " is the data directory of ", name, "; give ", config.name, " its own",
-                          or_else);
-  }
   const bool is_same = found.own.directory_id() == note.directory_id;
+  const bool is_fellows =
+      note.members.contains(found.name) || (found.own.cluster_id() == note.cluster_id && found.starts > 0);
+  // It would take this member's name, address and note, and a copy of it would pass for the other member's latest.
+  if (!is_same && is_fellows && found.name != config.name && !config.force_new_cluster) {
+    return absl::StrCat(config.data_dir, " is the data directory of ", found.name, "; give ", config.name, " its own",
+                        or_else);
+  }
   // A fresh restore has never been started, and is the operator's will.
   const bool is_foreign = !is_same && found.starts > 0;
   const std::array<bool, 3> is_absent = {found.own.directory_id() == 0 || is_foreign,

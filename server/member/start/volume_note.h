@@ -63,7 +63,8 @@ struct FoundOnVolumes {
   const joining::Standing& own;  // Its directory id is zero if the directory is empty.
   uint64_t starts = 0;
   uint64_t log_end = 0;
-  bool has_run = false;  // This process has written the note.
+  bool has_run = false;   // This process has written the note.
+  std::string name = {};  // The directory was made for the member of this name.
 };
 
 // Returns advice for the operator if the volumes are not those of the note, and lack something that the member had.

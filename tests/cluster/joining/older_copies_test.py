@@ -159,6 +159,20 @@ class OlderCopiesTest(OutageCase):
             self.assertTrue(self.has(b))
             kill(a, b)
 
+    def test_directories_that_were_swapped_without_notes_serve_and_can_be_swapped_back(self):
+        a, b, c = members = self.launch(*self.members(3, *QUICK))
+        self.put_everywhere("kept", *members)
+        for key in "swapped", "swapped back":
+            a.stop()
+            b.stop()
+            if key == "swapped":
+                for member, other in (a, b), (b, a):
+                    os.rename(other.name, member.name + ".copy")
+                without_notes(a, b)
+            else:
+                must("sh", "-c", f"mv {a.name}.copy aside && mv {b.name}.copy {a.name}.copy && mv aside {b.name}.copy")
+            self.put_everywhere(key, *self.launch(a, b), c)
+
     def test_a_copy_of_another_members_directory_does_not_vote_beside_a_leader(self):
         a, b, c = members = self.launch(*self.members(3, *QUICK))
         self.put_everywhere("kept", *members)
