@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <ranges>
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/cluster/founding/founding_file.h"
@@ -75,7 +74,9 @@ absl::StatusOr<std::vector<FormerCluster>> FindFormerLogs(const std::vector<std:
   std::vector<FormerCluster> clusters;
   for (const std::string& path : paths) {
     KEEL_ASSIGN_OR_RETURN(FormerLog log, FindFormerLog(path, keys));
-    for (const FormerLog& earlier : clusters | std::views::join) KEEL_RETURN_IF_ERROR(CheckMayGoTogether(earlier, log));
+    for (const FormerCluster& cluster : clusters) {
+      for (const FormerLog& earlier : cluster) KEEL_RETURN_IF_ERROR(CheckMayGoTogether(earlier, log));
+    }
     const auto own = std::ranges::find(clusters, log.founding_id,
                                        [](const FormerCluster& each) { return each.front().founding_id; });
     (own != clusters.end() ? *own : clusters.emplace_back()).push_back(std::move(log));
