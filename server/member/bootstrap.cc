@@ -171,8 +171,8 @@ absl::Status CheckFirstStart(const Config& config) {
 
 absl::Status FinishBootstrap(const Config& config, const storage::RaftLogOptions& log_options, Bootstrapped* member) {
   Bootstrapped& out = *member;
-  out.hints = HintsOf(config, out);
   out.has_moved = HasMoved(config, out);
+  out.hints = HintsOf(config, out);
   KEEL_RETURN_IF_ERROR(Recover(&out));
   KEEL_RETURN_IF_ERROR(out.is_forced ? MakeOnlyMember(config, log_options, &out) : CheckLearners(config, out));
   KEEL_RETURN_IF_ERROR(OpenFounding(&out));

@@ -80,7 +80,7 @@ std::vector<PeerAddress> HintsOf(const Config& config, const Bootstrapped& membe
   const bool flags_tell_more = config.initial_cluster_given && !as_founded;
   // Another member may have taken the address that this one has left.
   std::vector<Url> vacated;
-  if (HasMoved(config, member)) {
+  if (member.has_moved) {
     const std::optional<PeerUrls> settled = ReadSettledUrls(member.data_dir->path());
     vacated = settled.has_value() ? UsableUrls(*settled) : ListedUrls(member);
   }

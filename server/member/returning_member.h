@@ -19,6 +19,7 @@ absl::Status CheckFlags(const Config& config, const Bootstrapped& member, const 
 
 // Returns the addresses in --initial-cluster that differ from the state's, because the other members may have moved
 // too.
+// REQUIRES: `member.has_moved` is set.
 std::vector<PeerAddress> HintsOf(const Config& config, const Bootstrapped& member);
 
 // Returns true if the member has moved to the peer URLs in its flags, so the member list is outdated (own_address.h).
