@@ -1,5 +1,6 @@
 """What any member knows of an earlier cluster keeps empty members from passing over its writes (docs/joining.md)."""
 
+import contextlib
 import os
 import pathlib
 import re
@@ -8,6 +9,13 @@ import shutil
 from harness import KEELCTL, b64, introduce, run
 from members import lose
 from outage_test import QUICK, OutageCase, kill
+
+
+def notes_of(member):
+    for note in pathlib.Path(os.environ.get("CACHE_DIRECTORY", f"/var/tmp/keel-{os.geteuid()}")).glob("*.volume"):
+        with contextlib.suppress(FileNotFoundError):  # The members of other tests remove the oldest notes.
+            if f'"{os.path.abspath(member.name)}/"'.encode() in note.read_bytes():
+                yield note
 
 
 def restart(member, *flags):
@@ -156,8 +164,7 @@ class ArchivesTest(OutageCase):
         a.stop()
         lose(a)
         # A new disk differs from the former one only in the id of its file system, so the test changes the note's.
-        notes = pathlib.Path(os.environ.get("CACHE_DIRECTORY", f"/var/tmp/keel-{os.geteuid()}")).glob("*.volume")
-        (note,) = [each for each in notes if f'"{os.path.abspath(a.name)}/"' in each.read_text()]
+        (note,) = notes_of(a)
         note.write_text(note.read_text().replace(f" {os.statvfs('.').f_fsid} ", " 1 "))
         a.launch()
         self.says(a, "--restore-from is left over")

@@ -241,5 +241,5 @@ class WithLogTest(OutageCase):
         self.assertRegex(restore(b, "snapshot", "restore", "backup", log=a.name), r"^replayed the log to entry \d+\nrestored 4 keys")
         for segment in pathlib.Path(a.name, "log").glob("0*.log"):
             segment.write_bytes(segment.read_bytes().partition(b"LAST")[0])
-        for log, warning in (a.name, "had reached entry"), (f"{a.name}/log", "later entries may be lost"):
+        for log, warning in (a.name, f"{a.name} had reached entry"), (f"{a.name}/log", "later entries may be lost"):
             self.assertRegex(restore(*self.static(1), "snapshot", "restore", "backup", log=log), f"(?s){warning}.*restored 3 keys")
