@@ -6,7 +6,7 @@
 #include <cerrno>
 #include <mutex>
 #include <shared_mutex>
-#include "storage/disk.h"
+#include "base/status_macros.h"
 
 namespace keel::storage {
 namespace {
@@ -55,6 +55,12 @@ absl::Status VolumePin::Check(const std::string& path) {
     }
   }
   return absl::OkStatus();
+}
+
+absl::StatusOr<std::unique_ptr<DiskFile>> VolumePin::OpenOrCreate(const std::string& path) {
+  KEEL_RETURN_IF_ERROR(Check(path));
+  auto opened = Disk::Real().Open(path);
+  return absl::IsNotFound(opened.status()) ? Disk::Real().Create(path) : std::move(opened);
 }
 
 }  // namespace keel::storage

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 #include "absl/status/statusor.h"
+#include "storage/disk.h"
 
 namespace keel::storage {
 
@@ -21,6 +22,8 @@ class VolumePin {
   // Returns kUnavailable if `path` is in a pinned data directory of which a part has been exchanged. Call it before a
   // file is changed by name. A part that is merely gone passes, because the member may hold the last copy of its data.
   static absl::Status Check(const std::string& path);
+  // Opens a file to overwrite it in place, unless Check() fails.
+  static absl::StatusOr<std::unique_ptr<DiskFile>> OpenOrCreate(const std::string& path);
 
  private:
   explicit VolumePin(std::string prefix) : prefix_(std::move(prefix)) {}

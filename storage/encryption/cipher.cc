@@ -2,6 +2,7 @@
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <openssl/rand.h>
 
 #include <algorithm>
@@ -104,6 +105,15 @@ std::optional<DataKey> MasterKey::Unwrap(std::string_view wrapped) const {
   DataKey key;
   std::copy_n(unwrapped, kEncryptionKeyBytes, key.bytes_.begin());
   return key;
+}
+
+std::string MasterKey::Hmac(std::string_view message) const {
+  std::string mac(kSha256Bytes, '\0');
+  KEEL_CHECK(HMAC(EVP_sha256(), bytes_.data(), kEncryptionKeyBytes,
+                  reinterpret_cast<const unsigned char*>(message.data()), message.size(),
+                  reinterpret_cast<unsigned char*>(mac.data()), nullptr) != nullptr)
+      << "OpenSSL cannot compute an HMAC";
+  return mac;
 }
 
 }  // namespace keel::storage

@@ -45,6 +45,8 @@ class MasterKey {
   // These implement AES key wrap (RFC 3394). Unwrap() fails for anything that this key has not wrapped.
   std::string Wrap(const DataKey& key) const;
   std::optional<DataKey> Unwrap(std::string_view wrapped) const;
+  // Returns the HMAC-SHA-256 of `message`.
+  std::string Hmac(std::string_view message) const;
 
  private:
   explicit MasterKey(std::string_view bytes);

@@ -46,7 +46,6 @@ absl::StatusOr<FormerLog> FindFormerLog(const std::string& path, const storage::
   log.identity = storage::DataDir::ReadIdentity(path).value_or(std::nullopt);
   if (!log.identity.has_value()) return log;
   log.founding_id = FoundingFile::ReadId(&storage::Disk::Real(), path, nullptr, {}).value_or(std::nullopt);
-  log.hash = ReadAppliedHash(path, log.identity->directory_id);
   JoinFile join_file(path);
   join_file.Read().IgnoreError();
   log.ancestry = MergeAncestries(join_file.record().ancestry(),

@@ -11,7 +11,6 @@
 #include "storage/data_dir.h"
 #include "storage/encryption/keyring.h"
 #include "storage/log_claim.h"
-#include "storage/state/hash_trail.h"
 
 namespace keel::server {
 
@@ -22,7 +21,6 @@ struct FormerLog {
   std::optional<storage::MemberIdentity> identity = {};
   std::optional<uint64_t> founding_id = {};
   joining::Ancestry ancestry = {};
-  std::optional<storage::HashSample> hash = {};  // The member's state has had it.
 };
 
 // These logs are of one founding and of one side of any fork, so equal indexes and terms mean equal entries.

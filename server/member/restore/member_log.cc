@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <span>
 #include <vector>
 #include "absl/cleanup/cleanup.h"
@@ -12,6 +13,7 @@
 #include "server/cluster/membership/ids.h"
 #include "server/member/restore/former_log.h"
 #include "server/member/restore/replay.h"
+#include "server/member/start/hash_file.h"
 #include "storage/data_files.h"
 #include "storage/log/recovery.h"
 #include "storage/log/vote_file.h"
@@ -158,26 +160,31 @@ absl::StatusOr<std::string> WhyLogMayHaveMore(const RestoreOptions& options, con
   return log.damage.ok() || !may_be_last ? "" : absl::StrCat("later entries may be lost: ", log.damage.message());
 }
 
-// Older copies of a cluster's directories can use a term a second time. A backup of one side then seems to lead up to a
-// log of the other, and only the running hash shows that it does not.
-absl::Status ReplayAndCompare(const storage::LogRun& log, FormerCluster logs, storage::StateStore* store) {
-  std::erase_if(logs, [&log](const FormerLog& each) {
-    return !each.hash.has_value() || !log.TermAt(raft::Index(each.hash->index)).has_value();
-  });
-  std::ranges::sort(logs, {}, [](const FormerLog& each) { return each.hash.value_or(storage::HashSample()).index; });
-  std::span<const raft::Entry> rest = log.entries;
+// Compares the last hash that each member has noted within `log`. Returns false if there is none.
+absl::StatusOr<bool> ReplayAndCompare(const storage::LogRun& log, const FormerCluster& logs,
+                                      const storage::Keyring& keys, storage::StateStore* store) {
+  std::multimap<raft::Index, std::pair<NotedHash, const FormerLog*>> checks;
   for (const FormerLog& each : logs) {
-    const storage::HashSample noted = each.hash.value_or(storage::HashSample());
-    const size_t count = noted.index - store->applied().index;
+    const std::vector<NotedHash> hashes = ReadHashFile(each.dir, keys);
+    const auto last = std::ranges::find_if(
+        hashes, [&log](const NotedHash& noted) { return log.TermAt(noted.entry.index) == noted.entry.term; });
+    if (last != hashes.end()) checks.insert({last->entry.index, {*last, &each}});
+  }
+  std::span<const raft::Entry> rest = log.entries;
+  for (const auto& [index, check] : checks) {
+    const auto& [noted, source] = check;
+    const size_t count = index.value() - store->applied().index;
     KEEL_RETURN_IF_ERROR(ReplayEntries(rest.first(count), store));
     rest = rest.subspan(count);
-    if (store->hash_samples().back() == noted) continue;
-    return UnusableLog(each,
-                       absl::StrCat("had another state at entry ", noted.index,
+    if (noted.Matches(store->hash_samples().back().hash)) continue;
+    return UnusableLog(*source,
+                       absl::StrCat("had another state at entry ", index.value(),
                                     " than the backup leads to; name a backup of its own side, or one from before "
-                                    "the two parted. If that member's state was corrupt, name its folder log alone"));
+                                    "the two parted. If that member had the alarm CORRUPT, move ",
+                                    source->dir, "/", kHashFileName, " away"));
   }
-  return ReplayEntries(rest, store);
+  KEEL_RETURN_IF_ERROR(ReplayEntries(rest, store));
+  return !checks.empty();
 }
 
 absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& logs, storage::StateStore* store,
@@ -211,7 +218,17 @@ absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& l
     KEEL_ASSIGN_OR_RETURN(restored->log_warning, WhyLogMayHaveMore(options, each, best));
     if (!restored->log_warning.empty()) break;
   }
-  return ReplayAndCompare(best, logs, store);
+  // All sides of a cluster share the state with which it has begun, in which no member has started yet.
+  const bool is_origin = std::ranges::all_of(store->members(), [](const auto& each) { return each.name.empty(); });
+  KEEL_ASSIGN_OR_RETURN(const bool is_compared, ReplayAndCompare(best, logs, options.keys, store));
+  if (is_compared || is_origin) return absl::OkStatus();
+  restored->is_log_unchecked = true;
+  if (options.trusts_logs) return absl::OkStatus();
+  return UnusableLog(
+      *newest.source,
+      absl::StrCat("has no hash of the entries from ", applied.index.value(), " to ", best.last().value(),
+                   ", so nothing proves that it goes on from this backup; add the log of another member. "
+                   "If no member has ever been started on an older copy, add --trust-log"));
 }
 
 }  // namespace

@@ -37,6 +37,7 @@ struct RestoreOptions {
   bool keeps_leases = false;  // Clients may go on renewing, and new locks do not wait.
   bool ends_migration = false;  // A state from before the cut-over of a migration serves clients.
   std::vector<std::string> with_logs = {};  // The logs in these directories go on from the backup (member_log.h).
+  bool trusts_logs = false;                 // Those logs need no hash that proves it.
   bool ends_early = false;                  // The state is that of a moment before the end of an archive.
 };
 
@@ -49,6 +50,7 @@ struct Restored {
   bool has_ended_migration = false;
   uint64_t last_log_index = 0;  // The last entry that was taken from `with_logs`, or zero.
   std::string log_warning = {};  // It says why those logs may have had later entries.
+  bool is_log_unchecked = false;  // The restore has relied on `trusts_logs`.
 };
 
 // Keys with their history, versions and leases are kept; leases begin anew with their whole time to live. Members,

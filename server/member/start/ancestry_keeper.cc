@@ -1,5 +1,6 @@
 #include "server/member/start/ancestry_keeper.h"
 
+#include <algorithm>
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/crc32c.h"
@@ -23,23 +24,7 @@ std::string EncodeApplied(const joining::Ancestry::Term& term, const storage::Me
   return bytes;
 }
 
-std::string EncodeAppliedHash(storage::HashSample sample, uint64_t directory_id) {
-  std::string bytes;
-  for (const uint64_t field : {sample.index, sample.hash, directory_id}) AppendLittleEndian64(field, &bytes);
-  AppendLittleEndian32(Crc32c(bytes), &bytes);
-  return bytes;
-}
-
 }  // namespace
-
-std::optional<storage::HashSample> ReadAppliedHash(const std::string& data_dir, uint64_t directory_id) {
-  std::string bytes = storage::ReadWhole(storage::Disk::Real(), data_dir + "/" + storage::kAppliedName).value_or("");
-  bytes.erase(0, EncodeApplied({}, {}).size());
-  if (bytes.size() < EncodeAppliedHash({}, 0).size()) return std::nullopt;
-  const storage::HashSample sample{ReadLittleEndian64(bytes.data()),
-                                   ReadLittleEndian64(bytes.data() + sizeof(uint64_t))};
-  return bytes.starts_with(EncodeAppliedHash(sample, directory_id)) ? std::optional(sample) : std::nullopt;
-}
 
 absl::StatusOr<joining::Ancestry> ReadAppliedFile(const std::string& data_dir,
                                                   const storage::MemberIdentity& identity) {
@@ -70,6 +55,23 @@ void AncestryKeeper::Stop() {
 }
 
 absl::Duration AncestryKeeper::Step() {
+  const absl::Duration pause = KeepAncestry();
+  return std::min(pause, KeepHash());
+}
+
+// A commit is noted before it is applied, so this looks again until the state has caught up.
+absl::Duration AncestryKeeper::KeepHash() {
+  const storage::HashSample sample = data_.store->hash_samples().back();
+  const joining::Ancestry::Term newest = data_.ancestry->NewestTerm();
+  if (sample.index != hashed_index_ && newest.first_index() <= sample.index && sample.index <= newest.last_index()) {
+    if (!hashes_.Note({raft::Term(newest.term()), raft::Index(sample.index)}, sample.hash).ok())
+      return kAppliedSyncPause;
+    hashed_index_ = sample.index;
+  }
+  return sample.index < newest.last_index() ? kAppliedWritePause : Job::kUntilWoken;
+}
+
+absl::Duration AncestryKeeper::KeepAncestry() {
   is_idle_ = true;
   const joining::Ancestry::Term newest = data_.ancestry->NewestTerm();
   const bool is_news = written_ != raft::EntryId{raft::Term(newest.term()), raft::Index(newest.last_index())};
@@ -89,14 +91,10 @@ absl::Duration AncestryKeeper::Step() {
 // The record lies within one sector, so overwriting it is atomic in a crash.
 absl::Status AncestryKeeper::Write(const joining::Ancestry::Term& newest) {
   if (file_ == nullptr) {
-    storage::Disk& disk = storage::Disk::Real();
-    const std::string path = data_.data_dir->path() + "/" + storage::kAppliedName;
-    KEEL_RETURN_IF_ERROR(storage::VolumePin::Check(path));
-    auto opened = disk.Open(path);
-    KEEL_ASSIGN_OR_RETURN(file_, absl::IsNotFound(opened.status()) ? disk.Create(path) : std::move(opened));
+    KEEL_ASSIGN_OR_RETURN(file_,
+                          storage::VolumePin::OpenOrCreate(data_.data_dir->path() + "/" + storage::kAppliedName));
   }
-  const std::string hash = EncodeAppliedHash(data_.store->hash_samples().back(), data_.identity.directory_id);
-  KEEL_RETURN_IF_ERROR(file_->Write(0, EncodeApplied(newest, data_.identity) + hash));
+  KEEL_RETURN_IF_ERROR(file_->Write(0, EncodeApplied(newest, data_.identity)));
   written_ = {raft::Term(newest.term()), raft::Index(newest.last_index())};
   return absl::OkStatus();
 }

@@ -2,23 +2,20 @@
 
 // The log records a commit only with the next entry, so after a crash a member could take its last write for one that
 // a leader may replace. The file APPLIED (storage/README.md) therefore has the newest term of the member's ancestry.
-// It also has a recent running hash, with which a restore from the log can check its result.
 
 #include <atomic>
 #include <memory>
-#include <optional>
 #include "base/job.h"
 #include "server/member/bootstrap.h"
+#include "server/member/start/hash_file.h"
 
 namespace keel::server {
 
 // Returns what the directory's last run has left in APPLIED. That is empty if the file is missing or damaged.
 absl::StatusOr<joining::Ancestry> ReadAppliedFile(const std::string& data_dir, const storage::MemberIdentity& identity);
 
-// Returns the running hash that APPLIED has from any run of the directory, or nullopt if it has none that can be read.
-std::optional<storage::HashSample> ReadAppliedHash(const std::string& data_dir, uint64_t directory_id);
-
-// Stores a running member's ancestry in the background, and repeats a write that fails. Thread-safe.
+// Stores a running member's ancestry and its running hash (hash_file.h) in the background, and repeats a write that
+// fails. Thread-safe.
 class AncestryKeeper {
  public:
   // `data` outlives it.
@@ -29,7 +26,10 @@ class AncestryKeeper {
   void Stop();
 
  private:
+  // These three return the pause until the next step.
   absl::Duration Step();
+  absl::Duration KeepHash();
+  absl::Duration KeepAncestry();
   absl::Status Write(const joining::Ancestry::Term& newest);
   absl::Status MakeDurable();
 
@@ -41,6 +41,8 @@ class AncestryKeeper {
   raft::EntryId written_;
   raft::EntryId durable_;
   absl::Time next_sync_ = absl::InfinitePast();
+  HashFileWriter hashes_{data_.data_dir->log_dir()};
+  uint64_t hashed_index_ = 0;
   Job job_{"ancestry", [this] { return Step(); }};
 };
 

@@ -5,6 +5,7 @@ import glob
 import os
 import pathlib
 import shutil
+import struct
 
 from harness import KEELCTL, b64, must, run, write
 from members import lose
@@ -36,6 +37,12 @@ def restore(member, *words, log):
 
 
 class WithLogTest(OutageCase):
+    def await_hash(self, member):
+        """Waits until the member has noted the hash of its last entry, which it does in the background."""
+        index = int(member.call("maintenance/status")["raftIndex"])
+        file = pathlib.Path(member.settings["data-dir"], "log/HASHES")
+        self.wait(lambda: file.exists() and any(each >= index for (each,) in struct.iter_unpack("<Q24x", file.read_bytes())))
+
     def test_a_whole_log_needs_no_backup(self):
         for members in self.static(3), self.members(3, *QUICK):
             a, b, c = self.launch(*members)
@@ -73,6 +80,7 @@ class WithLogTest(OutageCase):
         other.do("snapshot", "save", "foreign")
         self.wait(lambda: glob.glob("archive/*.base"))
         self.put(a)
+        self.await_hash(a)
         kill(a)
         shutil.rmtree(a.name)
         first, second = self.static(1, key)[0], self.static(1, key)[0]
@@ -188,8 +196,16 @@ class WithLogTest(OutageCase):
         self.launch(a)
         for number in range(5):
             self.put(a, f"other side {number}")
+            self.await_hash(a)
         a.stop()
-        self.assertIn("had another state at entry", restore(a, "snapshot", "restore", "backup", log="copy"))
+        shutil.copytree("copy/log", "cut")
+        for segment in pathlib.Path("cut").glob("0*.log"):
+            segment.write_bytes(segment.read_bytes().partition(b"other side 4")[0])
+        for log in "copy", "copy/log", "cut":
+            self.assertIn("had another state at entry", restore(a, "snapshot", "restore", "backup", "--trust-log", log=log))
+        os.remove("copy/log/HASHES")
+        self.assertIn("nothing proves that it goes on", restore(a, "snapshot", "restore", "backup", log="copy"))
+        self.assertIn("Warning: no hash has proved", restore(*self.static(1), "snapshot", "restore", "backup", "--trust-log", log="copy"))
         self.assertIn("restored 6 keys", restore(a, "restore", log="copy"))
 
     def test_a_log_covers_a_gap_in_the_archive_and_a_second_outage_needs_no_new_backup(self):
@@ -231,6 +247,7 @@ class WithLogTest(OutageCase):
         b.do("snapshot", "save", "backup")
         for key in "late", "LAST":
             self.put(a, key)
+            self.await_hash(a)
         kill(a, b)
         spoil_log(a, b"SPOILT")
         a.launch()

@@ -27,6 +27,7 @@ void NewClusterFlags::AddTo(CLI::App* command) {
       ->add_option("--with-log", with_logs,
                    "go on with the log in this stopped member's data directory or --wal-dir; may be repeated")
       ->check(not_empty);
+  command->add_flag("--trust-log", trust_log, "take a log that has no hash to prove that it goes on from the backup");
   command->add_option("--encryption-key-file", encryption.file, "encrypt the directory with the key in this file")
       ->check(not_empty);
   command->add_option("--encryption-key-command", encryption.command, "the same, with the key that this command prints")
@@ -43,6 +44,7 @@ Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
   }
   if (advance_revision && (keep_leases || bump_revision > 0))
     return Outcome::BadArguments("--advance-revision goes with neither --keep-leases nor --bump-revision");
+  if (trust_log && with_logs.empty()) return Outcome::BadArguments("--trust-log needs --with-log");
   auto members = server::ParseInitialCluster(initial_cluster.empty() ? absl::StrCat(name, "=http://localhost:2380")
                                                                      : initial_cluster);
   if (!members.ok()) return Outcome::Of(members.status());
@@ -61,6 +63,7 @@ Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
   options->keeps_leases = keep_leases;
   options->ends_migration = !keep_migrating;
   options->with_logs = with_logs;
+  options->trusts_logs = trust_log;
   return Outcome::Ok();
 }
 
@@ -68,6 +71,7 @@ void ReportRestored(Context& context, const server::RestoreOptions& options, con
   if (restored.last_log_index != 0) context.err << "replayed the log to entry " << restored.last_log_index << "\n";
   if (!restored.log_warning.empty())
     context.err << "Warning: " << restored.log_warning << "; add the logs of the other members, if there are any\n";
+  if (restored.is_log_unchecked) context.err << "Warning: no hash has proved that the log goes on from the backup\n";
   context.err << "restored " << restored.keys << " keys and " << restored.leases << " leases at revision "
               << restored.revision << " into " << options.data_dir << ": member "
               << absl::StrCat(absl::Hex(restored.member_id)) << " of cluster "

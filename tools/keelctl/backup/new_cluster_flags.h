@@ -24,6 +24,7 @@ struct NewClusterFlags {
   bool keep_migrating = false;
   server::KeySources encryption;
   std::vector<std::string> with_logs = {};
+  bool trust_log = false;
 
   // Adds the flags to `command`. This object must stay alive until they are parsed.
   void AddTo(CLI::App* command);
