@@ -4,6 +4,7 @@
 // A starting member asks until it may run, and a running one asks whenever it has no leader. It does no I/O.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -43,6 +44,8 @@ struct Situation {
   bool is_archived = false;       // The directory is empty, and the archive has files of the cluster of the flags.
   std::set<std::string> former_peers = {};  // The directory is empty. These may have its data, and the flags omit them.
   std::optional<FirstData> first_data = {};  // With --join, the others have agreed that this member forms the cluster.
+  std::string last_name = {};                // The directory has last run under this name, if that differs from --name.
+  std::map<uint64_t, std::string> names = {};  // With `last_name`: the members' names in the state and the log, by id.
   bool has_no_peers = false;
   std::string shared_address;  // A URL of this drill whose port is that of an original member.
   bool has_had_data = false;   // This process has seen a member in the directory.
@@ -81,13 +84,16 @@ struct Decision {
   // For kRun: the cluster goes on from older copies, so the member owes the unasked rollback with this id. Zero stands
   // for a new id.
   std::optional<uint64_t> unasked_rollback = {};
-  std::string cause = {};  // For kWait: the log has this in place of `reason`, if it is set. It may name files.
+  std::string cause = {};    // For kWait: the log has this in place of `reason`, if it is set. It may name files.
+  bool is_misnamed = false;  // For kWait: the peers must not count on the directory, which is another member's.
 };
 
 Decision Decide(const Situation& situation, const Survey& survey);
 
 // Returns the refusal for a drill with this Situation::shared_address.
 std::string SharedAddressText(const std::string& url);
+// Returns the advice for the member `name` that has been started on the directory of the member `owner`.
+std::string MisnamedText(const std::string& name, const std::string& owner);
 
 // Notes in `record` what must be durable before the decision is carried out.
 void Remember(const Situation& situation, const Survey& survey, const Decision& decision, joining::Record* record);

@@ -124,6 +124,7 @@ bool HidesLog(const Standing& member) {
 }
 
 std::string TroubleOf(const Standing& member) {
+  if (!member.directory_of().empty()) return member.name() + " has the data directory of " + member.directory_of();
   if (member.state() == Standing::UNREADABLE) return absl::StrCat(member.name(), " cannot use its files");
   if (HidesLog(member)) return member.name() + " runs an older version, which does not tell how far its log goes";
   if (member.is_set_back() && member.has_yielded())

@@ -132,6 +132,7 @@ std::string CommandOf(const WayOut& way, const std::string& own_file) {
 
 std::string HowToSettle(const joining::Standing& member) {
   if (HidesLog(member)) return absl::StrCat("restart ", member.name(), " with the newer version");
+  if (!member.directory_of().empty()) return absl::StrCat("start ", member.name(), " on its own directory");
   if (member.state() == joining::Standing::UNREADABLE)
     return "mend the cause that is named in the log of " + member.name() +
            ", such as a wrong mount or directory, an older copy or missing rights";

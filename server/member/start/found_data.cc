@@ -176,8 +176,11 @@ absl::Status FoundData::Look() {
 absl::Status FoundData::CountStartsInLog() {
   if (found_.own.log() != Standing::SOUND || log_->log.facts.last <= log_->synced) return absl::OkStatus();
   storage::DataDir& dir = *member_->data_dir;
-  KEEL_ASSIGN_OR_RETURN(const auto runs, storage::ReadLogRuns(dir.disk(), dir.log_dir(), log_->synced));
-  const uint64_t starts = LastStartInLog(member_->identity.directory_id, runs);
+  KEEL_ASSIGN_OR_RETURN(const auto published, ReadStartsInLog(dir, log_->synced));
+  uint64_t starts = 0;
+  for (const command::MemberAttributes& each : published) {
+    if (each.directory_id() == member_->identity.directory_id) starts = std::max(starts, each.starts());
+  }
   if (starts <= member_->identity.starts) return absl::OkStatus();
   KEEL_LOG_WARN("the data directory is older than its log, which brings it up to date",
                 {{"start", member_->identity.starts}, {"start-in-log", starts}});
@@ -205,8 +208,9 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
   if (own.log() == Standing::MISSING) advice = FindPendingMount({dir + "/log"});
   if (note.has_value() && !advice.has_value()) {
     const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
-    advice = FindWrongVolume(config_, *note,
-                             {own, member_->identity.starts, log_end, config_.has_run, member_->identity.name});
+    const FoundOnVolumes found{own, member_->identity.starts, log_end, config_.has_run, member_->identity.name};
+    advice = FindWrongVolume(config_, *note, found);
+    if (IsFellowsDirectory(config_, *note, found)) own.set_directory_of(found.name);
   }
   if (note.has_value() && !advice.has_value() && is_empty && (note->has_served || !config_.join.empty()) &&
       storage::LogClaim::IsMarked(config_.wal_dir, note->directory_id) && !join_file_->record().has_left() &&
@@ -368,6 +372,28 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   }
   const size_t members = HasState(own) ? own.members_size() : config_.initial_cluster.size();
   found_.has_no_peers = config_.drill || (members <= 1 && own.voters_size() <= 1 && member_->seen.empty());
+  return LastName() != config_.name ? DescribeNames(newest) : absl::OkStatus();
+}
+
+std::string FoundData::LastName() const {
+  std::string name = join_file_->record().last_name();
+  return name.empty() ? member_->identity.name : name;
+}
+
+// The state of a crashed member lacks the newest names, and only the flags name a member that has never started.
+absl::Status FoundData::DescribeNames(const raft::Membership& newest) {
+  found_.last_name = LastName();
+  std::map<uint64_t, std::string>& names = found_.names;
+  for (const Standing::Member& listed : found_.own.members()) {
+    const bool is_meant = listed.name().empty() && listed.id() == ComputeIds(config_).self;
+    names[listed.id()] = is_meant ? config_.name : listed.name();
+  }
+  if (log_->log.sequences.empty()) return absl::OkStatus();
+  KEEL_ASSIGN_OR_RETURN(const auto starts,
+                        ReadStartsInLog(*member_->data_dir, raft::Index(found_.own.applied_index())));
+  for (const command::MemberAttributes& start : starts) names[start.member_id()] = start.name();
+  if (HasState(found_.own))
+    std::erase_if(names, [&newest](const auto& each) { return !newest.Contains(raft::MemberId(each.first)); });
   return absl::OkStatus();
 }
 

@@ -57,6 +57,8 @@ class FoundData {
   absl::Status CountStartsInLog();
   absl::Status Salvage();
   absl::Status Describe(const std::optional<VolumeNote>& note);
+  std::string LastName() const;
+  absl::Status DescribeNames(const raft::Membership& newest);
   void CompareWithVolumeNote(const std::optional<VolumeNote>& note);
   void AddDamage(absl::string_view what);
   DamageNote Incident() const;

@@ -97,6 +97,14 @@ class Lobby {
     return situation;
   }
 
+  // Returns what peers and operators are told.
+  Situation AsShown(const Situation& situation) {
+    if (!is_misnamed_) return situation;
+    Situation shown = Current(/*is_unreadable=*/true);
+    shown.own.set_directory_of(situation.last_name);
+    return shown;
+  }
+
   absl::Status Round() {
     const absl::Time now = Clock::Real().Now();
     const bool looks = now >= next_look_;
@@ -106,7 +114,7 @@ class Lobby {
       KEEL_RETURN_IF_ERROR(looked);
     }
     const Situation situation = Current();
-    Publish(situation.own);
+    Publish(AsShown(situation).own);
     // An empty member gives no advice, but it may have done so while it awaited its volume.
     if (situation.own.cluster_id() == 0 && !inquiry_.advice().empty()) inquiry_.Rest();
     KEEL_ASSIGN_OR_RETURN(const Survey survey, AskPeers(situation));
@@ -116,6 +124,7 @@ class Lobby {
       return absl::OkStatus();
     }
     Decision decision = Decide(situation, survey);
+    is_misnamed_ = decision.is_misnamed;
     const bool have_drained = HavePeersDrained(situation, survey);
     const bool begins_rollback =
         decision.unasked_rollback == 0U && absl::c_none_of(survey.answers, std::mem_fn(&joining::Standing::has_leader));
@@ -126,8 +135,10 @@ class Lobby {
     if (decision.step == kWait) {
       if (looks) KEEL_RETURN_IF_ERROR(data_.join_file().Update(remember));
       if (Fellows(situation.own, survey).Newest(&joining::Standing::leads) != nullptr) holds_force_ = false;
-      inquiry_.Advise(situation, survey);
-      return Wait(situation, decision.reason);
+      const Situation shown = AsShown(situation);
+      Publish(shown.own);
+      inquiry_.Advise(shown, survey);
+      return Wait(shown, decision.reason);
     }
     // Nothing is done on the strength of an earlier look.
     next_look_ = absl::InfinitePast();
@@ -479,6 +490,7 @@ class Lobby {
   std::map<uint64_t, std::string> borrowed_for_;          // The last question that each member has answered.
   std::string gone_back_;
   bool holds_force_ = options_.holds_force;  // It ends with the outage.
+  bool is_misnamed_ = false;                 // As in the last Decision.
   bool has_copied_ = false;
   bool refuses_clients_ = false;
   WaitingLog forming_log_{"waiting to form or join a cluster"};

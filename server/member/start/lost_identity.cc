@@ -1,11 +1,13 @@
 #include "server/member/start/lost_identity.h"
 
 #include <algorithm>
+#include "base/status_macros.h"
 #include "server/member/start/volume_note.h"
 #include "server/store/apply/parse_command.h"
 #include "storage/data_files.h"
 #include "storage/log/vote_file.h"
 #include "storage/log_claim.h"
+#include "storage/member_disk.h"
 
 namespace keel::server {
 
@@ -33,17 +35,18 @@ std::optional<storage::MemberIdentity> FindLostIdentity(const Config& config, co
   return identity;
 }
 
-uint64_t LastStartInLog(uint64_t directory_id, const std::vector<storage::LogRun>& runs) {
-  uint64_t last = 0;
+absl::StatusOr<std::vector<command::MemberAttributes>> ReadStartsInLog(storage::DataDir& dir, raft::Index after) {
+  KEEL_ASSIGN_OR_RETURN(const auto runs, storage::ReadLogRuns(dir.disk(), dir.log_dir(), after));
+  std::vector<command::MemberAttributes> starts;
   command::Command command;
   for (const storage::LogRun& run : runs) {
     for (const raft::Entry& entry : run.entries) {
       if (entry.type == raft::EntryType::kCommand && ParseCommand(entry.payload.view(), &command) &&
-          command.member_attributes().directory_id() == directory_id)
-        last = std::max(last, command.member_attributes().starts());
+          command.has_member_attributes())
+        starts.push_back(command.member_attributes());
     }
   }
-  return last;
+  return starts;
 }
 
 }  // namespace keel::server

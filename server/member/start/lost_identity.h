@@ -5,6 +5,7 @@
 
 #include <optional>
 #include <vector>
+#include "proto/command.pb.h"
 #include "proto/joining.pb.h"
 #include "server/member/config.h"
 #include "storage/data_dir.h"
@@ -19,7 +20,7 @@ void RepeatIdentity(const storage::MemberIdentity& identity, joining::Record* re
 // `is_encrypted` is not set. `record` is the content of JOIN. It changes nothing.
 std::optional<storage::MemberIdentity> FindLostIdentity(const Config& config, const joining::Record& record);
 
-// Returns the last start of the directory that an entry in `runs` records, or zero.
-uint64_t LastStartInLog(uint64_t directory_id, const std::vector<storage::LogRun>& runs);
+// Returns what the members have published at their starts, in the order of the log's entries after `after`.
+absl::StatusOr<std::vector<command::MemberAttributes>> ReadStartsInLog(storage::DataDir& dir, raft::Index after);
 
 }  // namespace keel::server

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
+#include "server/cluster/healing/decision.h"
 #include "server/cluster/joining/layout.h"
 #include "server/member/bootstrap.h"
 #include "server/member/start/cache_folder.h"
@@ -226,16 +227,18 @@ bool NoteForce(const Config& config) {
   return WriteVolumeNote(config, *note).ok();
 }
 
+bool IsFellowsDirectory(const Config& config, const VolumeNote& note, const FoundOnVolumes& found) {
+  return found.own.directory_id() != note.directory_id && found.name != config.name && !config.force_new_cluster &&
+         (note.members.contains(found.name) || (found.own.cluster_id() == note.cluster_id && found.starts > 0));
+}
+
 std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found) {
   using joining::Standing;
   const std::string or_else = absl::StrCat(", or remove ", note.path, " to go on without what this member had");
   const bool is_same = found.own.directory_id() == note.directory_id;
-  const bool is_fellows =
-      note.members.contains(found.name) || (found.own.cluster_id() == note.cluster_id && found.starts > 0);
-  // It would take this member's name, address and note, and a copy of it would pass for the other member's latest.
-  if (!is_same && is_fellows && found.name != config.name && !config.force_new_cluster) {
-    return absl::StrCat(config.data_dir, " is the data directory of ", found.name, "; give ", config.name, " its own",
-                        or_else);
+  if (IsFellowsDirectory(config, note, found)) {
+    return absl::StrCat(MisnamedText(config.name, found.name),
+                        ". To let the members exchange their directories, remove ", note.path);
   }
   // A fresh restore has never been started, and is the operator's will.
   const bool is_foreign = !is_same && found.starts > 0;

@@ -67,6 +67,8 @@ struct FoundOnVolumes {
   std::string name = {};  // The directory was made for the member of this name.
 };
 
+// Returns true if the directory is that of another member of the note's cluster. It would take this member's note.
+bool IsFellowsDirectory(const Config& config, const VolumeNote& note, const FoundOnVolumes& found);
 // Returns advice for the operator if the volumes are not those of the note, and lack something that the member had.
 std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found);
 

@@ -151,8 +151,8 @@ class OlderCopiesTest(OutageCase):
             for member in a, b:
                 member.launch()
             for member, other in (a, b), (b, a):
-                self.says(member, f"{member.name} is the data directory of {other.settings['name']}")
-            self.advice("such as a wrong mount or directory", a, b)
+                self.says(member, f"{member.settings['name']} has the data directory of {other.settings['name']}")
+            self.advice(r"start \S+ on its own directory", a, b)
             kill(a, b)
             must("sh", "-c", swap)
             self.put_everywhere("later", *self.launch(a, b))
@@ -181,13 +181,31 @@ class OlderCopiesTest(OutageCase):
         os.rename(b.name, "own")
         shutil.copytree(a.name, b.name)
         b.launch()
-        self.says(b, "is the data directory of n9")
+        self.says(b, "has the data directory of n9")
         self.put_everywhere("later", *self.launch(a), c)
         kill(b)
         shutil.rmtree(b.name)
         os.rename("own", b.name)
         self.assertTrue(self.has(*self.launch(b), "later"))
         self.assertEqual(sorted(listed(c)), ["n10", "n11", "n9"])
+
+    def test_a_copy_takes_no_other_members_name_without_a_note_either(self):
+        for a, b, c in self.members(3, *QUICK), self.static(3):
+            self.put_everywhere("kept", *self.launch(a, b, c))
+            kill(a, b, c)  # Only the logs have the names.
+            shutil.copytree(a.name, b.name + ".copy")
+            without_notes(b)
+            b.set("--initial-cluster-state=existing")
+            b.launch()
+            self.says(b, f"has the data directory of {a.settings['name']}")
+            c.launch()
+            self.advice(f"start {b.settings['name']} on its own directory", c)
+            self.put_everywhere("later", *self.launch(a), c)
+            kill(b)
+            b.set(f"--data-dir={b.name}", "--name=renamed")
+            self.assertTrue(self.has(*self.launch(b), "later"))
+            self.assertEqual(set_aside(), [])
+            kill(a, b, c)
 
     def test_a_current_log_brings_older_directories_up_to_date(self):
         for size in 1, 3:

@@ -113,6 +113,27 @@ TEST_F(DecisionTest, AMemberRestoresNothingThatAnotherSourceMayOutdo) {
   EXPECT_EQ(Next(), kWait);
 }
 
+TEST_F(DecisionTest, AMemberTakesOnlyANameThatIsFree) {
+  now_.own.set_name("n2");
+  now_.last_name = "n1";
+  EXPECT_EQ(Next(), kRun);
+  Answers(3).mutable_members(1)->set_name("n2");
+  EXPECT_TRUE(Decide(now_, survey_).is_misnamed);
+  now_.names = {{1, "n1"}, {2, "n2"}};
+  survey_.answers[0].mutable_members()->DeleteSubrange(1, 1);
+  EXPECT_EQ(Next(), kRun);
+  survey_ = {};
+  EXPECT_EQ(Next(), kWait);
+  now_.flags.forces = true;
+  EXPECT_EQ(Next(), kRecover);
+  now_.was_forced_since = true;
+  EXPECT_EQ(Next(), kWait);
+  Answers(2).set_name("n2");
+  EXPECT_EQ(Next(), kWait);
+  survey_.answers[0].set_name("n1");
+  EXPECT_EQ(Next(), kRun);
+}
+
 TEST_F(DecisionTest, OnlyTheStartThatHasClaimedTheFlagIsForced) {
   now_.flags.forces = true;
   Answers(2).set_last_index(11);
