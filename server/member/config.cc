@@ -171,9 +171,13 @@ std::vector<Url> Config::DataUrls() const {
   return all;
 }
 
+void Config::SetDefaultDataDir() {
+  if (data_dir.empty()) data_dir = absl::StrCat(name, ".keel");
+}
+
 absl::Status Config::Validate() {
   if (name.empty()) return absl::InvalidArgumentError("--name is empty; give this member a name");
-  if (data_dir.empty()) data_dir = absl::StrCat(name, ".keel");
+  SetDefaultDataDir();
   if (audit_reads && audit_log.empty()) return absl::InvalidArgumentError("--audit-reads needs --audit-log=FILE");
   if (trace.enabled) {
     const absl::StatusOr<Url> collector = ParseEndpoint(trace.address);

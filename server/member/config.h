@@ -64,6 +64,7 @@ struct Config {
   std::string discovery_srv_name;
   bool force_new_cluster = false;  // Of the members in the data only this one is left.
   bool drill = false;              // The same for a copy of the data, which contacts no other member.
+  std::string settings_file;       // The path of --config-file.
   bool has_run = false;            // The process restarts its member, so the directory cannot be new. Has no flag.
 
   // ExpandShorthands() turns these into URLs and TLS settings.
@@ -151,6 +152,7 @@ struct Config {
   // (localhost:2379 and 2380) and initial_cluster (this member alone). Call it once; nothing on disk or network is
   // touched.
   absl::Status Validate();
+  void SetDefaultDataDir();  // It is a part of Validate().
   // Returns the URLs at which clients can change data, whatever their protocol.
   std::vector<Url> DataUrls() const;
   // Returns how long another member gets to answer a question, the setup of the connection included.

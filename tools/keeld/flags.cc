@@ -259,6 +259,7 @@ std::vector<Given> SalvageFlags(const std::vector<std::string>& args, CommandLin
   for (size_t i = 0; i < args.size(); ++i) {
     absl::StatusOr<std::vector<Given>> split = SplitFlags({args[i]}, action);
     if (!split.ok() && i + 1 < args.size()) split = SplitFlags({args[i], args[i + 1]}, action);
+    if (!split.ok()) split = SplitFlags({args[i].substr(0, args[i].find('='))}, action);
     if (split.ok()) given.insert(given.end(), split->begin(), split->end());
   }
   return given;
@@ -271,7 +272,7 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
   KEEL_ASSIGN_OR_RETURN(const std::vector<Given> given, SplitFlags(args, &line.action));
   if (line.action == CommandLine::Action::kHelp || line.action == CommandLine::Action::kVersion) return line;
   if (const std::string path = ConfigFilePath(given, environment); !path.empty()) {
-    line.file = path;
+    line.config.settings_file = path;
     KEEL_RETURN_IF_ERROR(ApplyFile(path, &line));
     // Without that flag, the process would be the real member.
     const bool asks_for_drill = environment.contains(EnvironmentName("drill")) ||
@@ -307,12 +308,21 @@ std::optional<server::Config> SalvageConfig(const std::vector<std::string>& args
   if (line.action != CommandLine::Action::kRun) return std::nullopt;
   if (const std::string path = ConfigFilePath(given, environment); !path.empty()) {
     std::erase_if(given, [](const Given& each) { return each.flag->name != "drill"; });
-    for (const auto& [name, value] : SalvageConfigFile(path).settings) given.push_back({FindFlag(name), name, value});
+    const ConfigFile file = SalvageConfigFile(path);
+    if (file.settings.empty()) line.config.settings_file = path;
+    for (const auto& [name, value] : file.settings) given.push_back({FindFlag(name), name, value});
   } else {
     ApplyDefaults(environment, given, &line).IgnoreError();
-    for (const auto& [name, value] : environment) ApplyEnvironment({{name, value}}, {}, &line).IgnoreError();
+    for (const Flag& flag : FlagTable()) {
+      const auto found = environment.find(EnvironmentName(flag.name));
+      if (found != environment.end() && !Unwrap(found->second).empty())
+        given.insert(given.begin(), {&flag, found->first, found->second});
+    }
   }
-  for (const Given& setting : given) Apply(setting, "", absl::StatusCode::kInvalidArgument, &line).IgnoreError();
+  for (Given& setting : given) {
+    if (setting.flag->kind == FlagKind::kBool && !ReadBool(setting.value).has_value()) setting.value = "true";
+    Apply(setting, "", absl::StatusCode::kInvalidArgument, &line).IgnoreError();
+  }
   return line.config;
 }
 

@@ -22,7 +22,6 @@ struct CommandLine {
 
   Action action = Action::kRun;
   server::Config config;  // Not validated as a whole yet.
-  std::string file;       // The configuration file, if there is one.
   // To be logged once the log is configured: settings without effect, variables that are not understood.
   std::vector<std::string> warnings;
 };
@@ -37,8 +36,9 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
 // Whether `args` ask for a check only, whatever else is wrong with them.
 bool AsksForCheck(const std::vector<std::string>& args);
 
-// Returns the settings that can be read although ParseCommandLine() fails, and leaves the others out. Returns nullopt if
-// `args` ask for something else than a start.
+// Returns the settings that can be read although ParseCommandLine() fails, and leaves the others out. A switch with a
+// wrong value counts as set, and `settings_file` names only a file that gives no setting. Returns nullopt if `args` ask
+// for something else than a start.
 std::optional<server::Config> SalvageConfig(const std::vector<std::string>& args, const Environment& environment);
 
 // The process's own environment.

@@ -163,7 +163,7 @@ int Run(CommandLine line) {
   }
   for (const std::string& warning : line.warnings) KEEL_LOG_WARN(warning);
   if (!line.config.archive_command.empty())
-    WarnIfWorldReadable(line.file, "archive-command, and any credentials in it");
+    WarnIfWorldReadable(line.config.settings_file, "archive-command, and any credentials in it");
   // Before any thread starts, so that all inherit it and the signals come to who waits for them.
   const sigset_t signals = StopSignals();
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
@@ -221,6 +221,7 @@ int Main(int argc, char** argv) {
   if (!line.ok()) {
     if (const std::optional<server::Config> salvaged = SalvageConfig(args, CurrentEnvironment())) {
       server::SpendForce(*salvaged);
+      if (!salvaged->settings_file.empty() && !salvaged->drill) server::NoteUnreadSettings();
       FlushLog();
     }
     if (!absl::IsInvalidArgument(line.status())) {

@@ -148,7 +148,7 @@ absl::Status ExpandShorthands(Config* config) {
     return absl::OkStatus();
   if (!config->join.empty() && config->name == Config().name) {
     // The data directory keeps its usual name, so that it is found again after a change of the host's name.
-    if (config->data_dir.empty()) config->data_dir = config->name + ".keel";
+    config->SetDefaultDataDir();
     config->name = OwnHostName();
   }
   if (!config->certs_dir.empty()) KEEL_RETURN_IF_ERROR(ExpandCertsDir(config));

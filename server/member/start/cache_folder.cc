@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include <cerrno>
 #include <cstdlib>
+#include <map>
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -13,6 +14,20 @@
 #include "storage/disk.h"
 
 namespace keel::server {
+namespace {
+
+constexpr size_t kCacheFilesMax = 1000;
+
+// Programs that start members in temporary directories would otherwise leave files without end.
+void RemoveOldestCacheFiles(const std::string& extension) {
+  std::multimap<std::filesystem::file_time_type, std::filesystem::path> files;
+  std::error_code error;
+  for (const std::filesystem::path& path : ListCacheFiles(extension)) files.emplace(last_write_time(path, error), path);
+  for (; files.size() > kCacheFilesMax; files.erase(files.begin()))
+    std::filesystem::remove(files.begin()->second, error);
+}
+
+}  // namespace
 
 absl::StatusOr<std::string> CacheFolder(bool creates) {
   if (const char* const given = std::getenv("CACHE_DIRECTORY"); given != nullptr && *given == '/') {
@@ -34,6 +49,30 @@ std::string CacheNameOf(const Config& config) {
   Sha256 hash;
   hash.Update(AbsoluteDir(config.data_dir) + config.name);  // Members in sandboxes of one host may have the same path.
   return absl::BytesToHexString(hash.Finish().substr(0, 8));
+}
+
+std::string CachePathOf(const std::string& name) {
+  const absl::StatusOr<std::string> folder = CacheFolder(/*creates=*/false);
+  return folder.ok() ? absl::StrCat(*folder, "/", name) : "";
+}
+
+std::vector<std::filesystem::path> ListCacheFiles(const std::string& extension) {
+  std::vector<std::filesystem::path> paths;
+  std::error_code error;
+  for (std::filesystem::directory_iterator file(CachePathOf(""), error); file != end(file); file.increment(error)) {
+    if (file->path().extension() == extension) paths.push_back(file->path());
+  }
+  return paths;
+}
+
+absl::Status WriteCacheFile(const std::string& name, const std::string& content) {
+  KEEL_ASSIGN_OR_RETURN(const std::string folder, CacheFolder(/*creates=*/true));
+  const std::string path = absl::StrCat(folder, "/", name);
+  const bool is_new = ::access(path.c_str(), F_OK) != 0;
+  KEEL_RETURN_IF_ERROR(storage::ReplaceFile(storage::Disk::Real(), path, content));
+  if (is_new) RemoveOldestCacheFiles(std::filesystem::path(name).extension());
+  // The sticky bit keeps systemd from removing the file when it is old.
+  return ::chmod(path.c_str(), S_ISVTX | S_IRUSR | S_IWUSR) == 0 ? absl::OkStatus() : absl::ErrnoToStatus(errno, path);
 }
 
 }  // namespace keel::server

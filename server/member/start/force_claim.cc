@@ -1,12 +1,40 @@
 #include "server/member/start/force_claim.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
+#include "absl/strings/str_cat.h"
+#include "base/crc32c.h"
 #include "base/log.h"
 #include "server/member/joining/join_file.h"
+#include "server/member/start/cache_folder.h"
 #include "server/member/start/volume_note.h"
 #include "storage/data_dir.h"
 
 namespace keel::server {
 namespace {
+
+constexpr char kUnreadSettingsMark[] = "settings.failed";
+
+std::string AddressMarkOf(const Config& config) {
+  const std::vector<Url>& urls = config.initial_advertise_peer_urls;
+  const std::string address = !config.address.empty() ? config.address
+                              : urls.empty()          ? "localhost:2380"
+                                                      : urls.front().Target();
+  return absl::StrCat(absl::Hex(Crc32c(address)), ".failed");
+}
+
+absl::Time ModifiedAt(const std::string& path) {
+  struct stat file {};
+  return ::stat(path.c_str(), &file) == 0 ? absl::TimeFromTimespec(file.st_mtim) : absl::InfinitePast();
+}
+
+// Returns true if a start since the member's last one may have had the flag, and has not found the member.
+bool HasStrayClaim(const Config& config, const joining::Record& record) {
+  const absl::Time started_at = absl::FromUnixMicros(record.started_at());
+  const absl::Time unread_at = ModifiedAt(CachePathOf(kUnreadSettingsMark));
+  return ModifiedAt(CachePathOf(AddressMarkOf(config))) > started_at ||
+         (!config.settings_file.empty() && unread_at > std::max(started_at, ModifiedAt(config.settings_file)));
+}
 
 bool NoteForceInDirectory(const Config& config, JoinFile* file) {
   const auto locked = storage::DataDir::Open(config.data_dir);
@@ -17,12 +45,17 @@ bool NoteForceInDirectory(const Config& config, JoinFile* file) {
 }  // namespace
 
 bool ClaimForce(const Config& config) {
-  if (!config.join.empty() || config.has_run) return false;
+  if (!config.join.empty() || config.has_run || config.drill) return false;
   const bool forces = config.force_new_cluster;
   JoinFile file(config.data_dir);
   const bool has_record = storage::DataDir::HasIdentity(config.data_dir).value_or(false) && file.Read().ok();
-  const bool is_in_record = has_record && file.record().was_forced();
-  const bool was_forced = is_in_record || ReadVolumeNote(config).value_or(VolumeNote()).was_forced;
+  const joining::Record record = file.record();
+  const bool was_forced = record.was_forced() || ReadVolumeNote(config).value_or(VolumeNote()).was_forced ||
+                          (forces && HasStrayClaim(config, record));
+  if (!forces) ::unlink(CachePathOf(AddressMarkOf(config)).c_str());
+  const std::string& owner = record.last_name().empty() ? record.name() : record.last_name();
+  const bool is_stray = !has_record || (!owner.empty() && owner != config.name);
+  if (forces && is_stray) WriteCacheFile(AddressMarkOf(config), "").IgnoreError();
   if ((!forces && !was_forced) || storage::DataDir::IsInUse(config.data_dir)) return false;
   if (forces && was_forced) {
     KEEL_LOG_WARN(
@@ -30,16 +63,18 @@ bool ClaimForce(const Config& config) {
         "again, start once without it");
   }
   const bool is_noted = NoteForce(config);
-  const bool is_recorded = has_record && is_in_record != forces && NoteForceInDirectory(config, &file);
+  const bool is_recorded = has_record && record.was_forced() != forces && NoteForceInDirectory(config, &file);
   return forces && !was_forced && (is_noted || is_recorded);
 }
 
 void SpendForce(Config config) {
-  if (!config.force_new_cluster || config.drill) return;
+  if (!config.force_new_cluster) return;
   config.join.clear();  // It is refused beside the flag, and may be the very mistake.
-  if (config.data_dir.empty()) config.data_dir = config.name + ".keel";
+  config.SetDefaultDataDir();
   if (ClaimForce(config))
     KEEL_LOG_WARN("this failed start has used --force-new-cluster up; to use it again, start once without it");
 }
+
+void NoteUnreadSettings() { WriteCacheFile(kUnreadSettingsMark, "").IgnoreError(); }
 
 }  // namespace keel::server

@@ -1,9 +1,7 @@
 #include "server/member/start/volume_note.h"
 
-#include <sys/stat.h>
 #include <unistd.h>
 #include <algorithm>
-#include <cerrno>
 #include <filesystem>
 #include <iomanip>
 #include <map>
@@ -13,44 +11,18 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/small_file.h"
-#include "base/status_macros.h"
 #include "server/cluster/healing/decision.h"
 #include "server/cluster/joining/layout.h"
 #include "server/member/bootstrap.h"
 #include "server/member/start/cache_folder.h"
-#include "storage/disk.h"
 
 namespace keel::server {
 namespace {
 
-constexpr size_t kVolumeNotesMax = 1000;
 constexpr char kVolumeNoteExtension[] = ".volume";
 constexpr std::array<const char*, 3> kVolumeParts = {"", "/log", "/state"};
 
-std::string VolumeNotePath(const std::string& folder, const Config& config) {
-  return absl::StrCat(folder, "/", CacheNameOf(config), kVolumeNoteExtension);
-}
-
-std::vector<std::filesystem::path> ListVolumeNotes(const std::string& folder) {
-  std::vector<std::filesystem::path> paths;
-  std::error_code error;
-  for (std::filesystem::directory_iterator file(folder, error); file != end(file); file.increment(error)) {
-    if (file->path().extension() == kVolumeNoteExtension) paths.push_back(file->path());
-  }
-  return paths;
-}
-
-// Programs that start members in temporary directories would otherwise leave notes without end.
-void RemoveOldestVolumeNotes(const std::string& folder) {
-  std::multimap<std::filesystem::file_time_type, std::filesystem::path> notes;
-  std::error_code error;
-  for (const std::filesystem::path& path : ListVolumeNotes(folder)) notes.emplace(last_write_time(path, error), path);
-  for (; notes.size() > kVolumeNotesMax; notes.erase(notes.begin()))
-    std::filesystem::remove(notes.begin()->second, error);
-}
-
 absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
-  KEEL_ASSIGN_OR_RETURN(const std::string folder, CacheFolder(/*creates=*/true));
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
@@ -61,12 +33,7 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
          << " " << place.inode << "\n";
   }
   for (const auto& [name, directory_id] : note.members) text << std::quoted(name) << " " << directory_id << "\n";
-  const std::string path = VolumeNotePath(folder, config);
-  const bool is_new = ::access(path.c_str(), F_OK) != 0;
-  KEEL_RETURN_IF_ERROR(storage::ReplaceFile(storage::Disk::Real(), path, text.str()));
-  if (is_new) RemoveOldestVolumeNotes(folder);
-  // The sticky bit keeps systemd from removing the file when it is old.
-  return ::chmod(path.c_str(), S_ISVTX | S_IRUSR | S_IWUSR) == 0 ? absl::OkStatus() : absl::ErrnoToStatus(errno, path);
+  return WriteCacheFile(CacheNameOf(config) + kVolumeNoteExtension, text.str());
 }
 
 // A failure is no warning, because a container often has no other place to write in, and its volumes are never late.
@@ -107,7 +74,7 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
 
 std::vector<VolumeNote> ReadAllVolumeNotes() {
   std::vector<VolumeNote> notes;
-  for (const std::filesystem::path& path : ListVolumeNotes(CacheFolder(/*creates=*/false).value_or(""))) {
+  for (const std::filesystem::path& path : ListCacheFiles(kVolumeNoteExtension)) {
     if (std::optional<VolumeNote> note = ReadVolumeNoteAt(path); note.has_value()) notes.push_back(*std::move(note));
   }
   return notes;
@@ -148,8 +115,7 @@ std::set<std::string> MembersThatMayHaveData(const VolumeNote& note) {
 }  // namespace
 
 std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
-  const absl::StatusOr<std::string> folder = CacheFolder(/*creates=*/false);
-  return folder.ok() ? ReadVolumeNoteAt(VolumeNotePath(*folder, config)) : std::nullopt;
+  return ReadVolumeNoteAt(CachePathOf(CacheNameOf(config) + kVolumeNoteExtension));
 }
 
 std::set<std::string> FormerPeers(const Config& config) {

@@ -283,10 +283,12 @@ class ConsentTest(OutageCase):
         settings = "".join(f"{name}: {value}\n" for name, value in a.settings.items())
         write("broken.yaml", f"log-level: [info\n{settings}force-new-cluster: true\n")
         write("refused.yaml", f"quota-backend-bytes: much\n{settings}force-new-cluster: true\n")
+        write("unsure.yaml", f"{settings}force-new-cluster: sure\n")
         program = a.argv()[0]
         for argv in ([program, "--misspelt", "value", *forced[1:]], [*forced, "--quota-backend-bytes=much"], [*forced, "--audit-reads"],
                      [*forced, "--certs-dir=late"], [*forced, "--join=127.0.0.1"], [*forced, "--log-outputs=/dev/null/log"], [program, "--config-file=broken.yaml"],
-                     [program, "--config-file", "refused.yaml"], ["env", "ETCD_FORCE_NEW_CLUSTER=true", *a.argv(), "--misspelt"]):
+                     [program, "--config-file", "refused.yaml"], ["env", "ETCD_FORCE_NEW_CLUSTER=true", *a.argv(), "--misspelt"],
+                     [program, "--config-file=unsure.yaml"], ["env", "ETCD_FORCE_NEW_CLUSTER=sure", *a.argv()], [*a.argv(), "--force-new-cluster=sure"]):
             with self.subTest(argv=argv):
                 a.stop()
                 for other_purpose in "--check", "--drill":
@@ -294,6 +296,27 @@ class ConsentTest(OutageCase):
                 self.assertIn("has used --force-new-cluster up", run(*argv).text)
                 self.assertIn("the last start had it too", run(*argv).text)
             self.launch(a)
+
+    def test_force_new_cluster_is_spent_by_a_start_that_does_not_find_its_member(self):
+        self.inherited = {**os.environ, "CACHE_DIRECTORY": os.path.abspath("cache")}
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b)
+        plain = c.argv()
+
+        def start(forces, slip=None):
+            write("c.yaml", "".join(flag[2:].replace("=", ": ", 1) + "\n" for flag in plain[1:]) + f"force-new-cluster: {forces}\n")
+            c.stop()
+            if slip:
+                self.assertEqual(run(*plain, "--force-new-cluster", slip, inherited=self.inherited).returncode, 1)
+            c.set("--config-file=c.yaml")
+            c.launch()
+            self.wait(lambda: "serving client traffic" in c.log()[c.log_start:])
+            return "forced a new cluster" in c.log()
+
+        for slip in "--data-dir=typo", f"--data-dir={a.name}", "--config-file=typo.yaml":
+            self.assertFalse(start(True, slip), slip)
+            start(False)
+        self.assertTrue(start(True))
 
     def test_force_new_cluster_is_spent_by_a_start_that_fails(self):
         c, a, *others = self.launch(*self.static(4))
