@@ -82,6 +82,7 @@ struct Config {
   std::string recover;
   std::string recover_file;
   std::string restore_from;
+  bool repeat_restore = false;
   std::vector<std::string> restore_identity;
   std::optional<absl::Duration> lock_grace;
   bool form_empty = false;

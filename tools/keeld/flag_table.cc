@@ -440,6 +440,12 @@ const Flag kFlags[] = {
      .help = "With --join, the backup or archive that a new cluster begins with. It has no effect while any member "
              "has data.",
      .set = SetText<&Config::restore_from>},
+    {.name = "repeat-restore",
+     .kind = kBool,
+     .default_text = "false",
+     .help = "Load the backup of --restore-from whenever all members are empty, even if they have served with it. "
+             "Leave it set only in a test fixture.",
+     .set = SetBool<&Config::repeat_restore>},
     {.name = "restore-identity",
      .help = "Files with the age secret keys that decrypt --restore-from. Take them off the members afterwards.",
      .set = SetNames<&Config::restore_identity>},

@@ -44,16 +44,18 @@ std::optional<std::string> FindBetterSource(const FirstData& data, const joining
                       ", or restart it without the flag to give them up");
 }
 
-std::optional<std::string> WhyNotRestore(const FirstData& data, const Survey& others) {
+std::optional<std::string> WhyNotRestore(const joining::Standing& own, const FirstData& data, const Survey& others) {
   for (const joining::Standing& other : others.answers) {
     if (std::optional<std::string> better = FindBetterSource(data, other); better.has_value()) return better;
   }
   // An archive has kept up with the cluster, but a backup has not.
-  if (data.source.backup_id() != 0 && !data.spent_note.empty()) {
-    return absl::StrCat(
-        "--restore-from is left over, because this member has served with it on a disk that has been replaced since; "
-        "name the newest backup, or remove ",
-        data.spent_note, " to restore this one");
+  const auto spent =
+      std::ranges::find_if(others.answers, [](const auto& other) { return other.restore_source().is_spent(); });
+  if (!data.repeats_restore && (data.source.is_spent() || spent != others.answers.end())) {
+    return absl::StrCat("--restore-from is left over, because ", data.source.is_spent() ? own.name() : spent->name(),
+                        " has served with it, and the backup lacks the writes since; bring back the members' "
+                        "directories, or name a newer backup, or restart ",
+                        own.name(), " with --repeat-restore to give those writes up");
   }
   const auto furthest = std::ranges::max_element(others.answers, {}, &joining::Standing::archived_revision);
   if (data.archive_dir != data.restore_from || furthest == others.answers.end() ||
@@ -69,7 +71,8 @@ std::optional<std::string> WhyNotRestore(const FirstData& data, const Survey& ot
 
 std::optional<std::string> WhyNotBegin(const joining::Standing& own, const FirstData& data, bool forms_empty,
                                        const Survey& others) {
-  return data.restore_from.empty() ? WhyNotBeginEmpty(own, data, forms_empty, others) : WhyNotRestore(data, others);
+  return data.restore_from.empty() ? WhyNotBeginEmpty(own, data, forms_empty, others)
+                                   : WhyNotRestore(own, data, others);
 }
 
 int64_t RevisionLeftInArchives(const FirstData& data, const Survey& others) {

@@ -24,8 +24,7 @@ struct FirstData {
   joining::RestoreSource source = {};
   // The highest revision in `archive_dir`. It is zero if that cannot be read, which may be why a backup is restored.
   int64_t archived_revision = 0;
-  // The path of the member's note, if it shows that the member has served with this `restore_from` on another disk.
-  std::string spent_note = {};
+  bool repeats_restore = false;  // --repeat-restore
 };
 
 // Returns why the member must wait, or nullopt. The text may name files. `forms_empty` is as in StartFlags.

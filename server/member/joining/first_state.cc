@@ -77,7 +77,8 @@ FirstData LookAtFirstData(const Config& config) {
   FirstData data{.archive_dir = config.archive_dir, .restore_from = config.restore_from};
   if (!config.restore_from.empty()) {
     data.source = DescribeRestoreSource(config.restore_from);
-    data.spent_note = FindNoteOfReplacedDisk(config);
+    data.source.set_is_spent(HasServedWithBackup(config, data.source.backup_id()));
+    data.repeats_restore = config.repeat_restore;
     if (config.archive_dir == config.restore_from) {
       data.archived_revision = data.source.archive_revision();
     } else if (!config.archive_dir.empty()) {

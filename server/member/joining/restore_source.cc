@@ -32,6 +32,12 @@ std::string ReadEndsOfBackup(const std::string& path) {
 
 }  // namespace
 
+uint64_t IdOfBackupFile(const std::string& path) {
+  std::error_code ignored;
+  const std::string ends = std::filesystem::is_regular_file(path, ignored) ? ReadEndsOfBackup(path) : "";
+  return ends.empty() ? 0 : BackupIdOf(ends);
+}
+
 joining::RestoreSource DescribeRestoreSource(const std::string& place) {
   joining::RestoreSource source;
   std::error_code ignored;
@@ -40,8 +46,8 @@ joining::RestoreSource DescribeRestoreSource(const std::string& place) {
     const ArchiveReach reach = FindArchiveReach({.place = place}).value_or(ArchiveReach());
     source.set_archive_revision(reach.revision);
     if (is_bucket && !reach.has_files) source.set_backup_id(BackupIdOf(place));
-  } else if (std::filesystem::is_regular_file(place, ignored)) {
-    if (const std::string ends = ReadEndsOfBackup(place); !ends.empty()) source.set_backup_id(BackupIdOf(ends));
+  } else {
+    source.set_backup_id(IdOfBackupFile(place));
   }
   return source;
 }

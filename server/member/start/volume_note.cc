@@ -14,6 +14,7 @@
 #include "server/cluster/healing/decision.h"
 #include "server/cluster/joining/layout.h"
 #include "server/member/bootstrap.h"
+#include "server/member/joining/restore_source.h"
 #include "server/member/start/cache_folder.h"
 
 namespace keel::server {
@@ -27,7 +28,7 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
        << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " " << note.flags_id << " "
-       << note.consent << " " << std::quoted(AbsoluteDir(config.data_dir)) << "\n";
+       << note.consent << " " << note.backup_id << " " << std::quoted(AbsoluteDir(config.data_dir)) << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -64,7 +65,7 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
       note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied >>
-      note.replaced_id >> note.flags_id >> note.consent >> std::quoted(note.data_dir);
+      note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >> std::quoted(note.data_dir);
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;
@@ -131,11 +132,10 @@ bool MayFormEmpty(const Config& config) {
   return config.form_empty && HasFreshConsent(config, ReadVolumeNote(config).value_or(VolumeNote()));
 }
 
-std::string FindNoteOfReplacedDisk(const Config& config) {
+bool HasServedWithBackup(const Config& config, uint64_t backup_id) {
   const std::optional<VolumeNote> note = ReadVolumeNote(config);
-  const std::optional<VolumePlace> now = FindVolumePlace(config.data_dir);
-  if (!note.has_value() || !now.has_value() || HasFreshConsent(config, *note)) return "";
-  return now->file_system != note->places[0].file_system ? note->path : "";
+  return backup_id != 0 && note.has_value() && !HasFreshConsent(config, *note) &&
+         (note->backup_id == 0 || note->backup_id == backup_id);
 }
 
 void WarnOfSpentConsent(const Config& config) {
@@ -154,6 +154,7 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   note.started_at = started_at;
   note.flags_id = ComputeIds(config).cluster_id;
   note.consent = ConsentOf(config);
+  note.backup_id = IdOfBackupFile(config.restore_from);
   const std::optional<VolumeNote> former = ReadVolumeNote(config);
   note.has_served = former.has_value() && former->directory_id == note.directory_id && former->has_served;
   note.was_emptied = former.has_value() && !note.has_served && (former->has_served || former->was_emptied) &&

@@ -1,21 +1,12 @@
 """What any member knows of an earlier cluster keeps empty members from passing over its writes (docs/joining.md)."""
 
-import contextlib
 import os
-import pathlib
 import re
 import shutil
 
 from harness import KEELCTL, b64, introduce, run
 from members import lose
 from outage_test import QUICK, OutageCase, kill
-
-
-def notes_of(member):
-    for note in pathlib.Path(os.environ.get("CACHE_DIRECTORY", f"/var/tmp/keel-{os.geteuid()}")).glob("*.volume"):
-        with contextlib.suppress(FileNotFoundError):  # The members of other tests remove the oldest notes.
-            if f'"{os.path.abspath(member.name)}/"'.encode() in note.read_bytes():
-                yield note
 
 
 def restart(member, *flags):
@@ -143,10 +134,10 @@ class ArchivesTest(OutageCase):
         restart(real, "--restore-from=archive")
         self.says(real, "have written into the archive at the same time")
 
-    def test_doctor_says_that_a_leftover_flag_has_restored_the_same_backup_again(self):
+    def test_doctor_says_that_the_same_backup_has_been_restored_again(self):
         (a,) = self.launch(*self.members(1, size=1))
         a.do("snapshot", "save", "backup")
-        a.set("--restore-from=backup")
+        a.set("--restore-from=backup", "--repeat-restore")
         for _ in range(2):
             self.assertNotIn("had served revision", a.log())
             a.stop()
@@ -154,24 +145,22 @@ class ArchivesTest(OutageCase):
             self.put(*self.launch(a))
         self.advice("gone back .* had served revision", a)
 
-    def test_a_leftover_flag_restores_no_backup_onto_a_replaced_disk(self):
-        (a,) = self.launch(*self.members(1, size=1))
+    def test_a_leftover_flag_restores_only_a_new_backup(self):
+        (source,) = self.launch(*self.static(1))
+        source.do("snapshot", "save", "backup")
+        a, _, c = members = self.launch(*self.members(3, *QUICK, "--restore-from=backup"))
         self.put(a)
-        a.do("snapshot", "save", "backup")
-        lose(a)
-        a.set("--restore-from=backup")
-        self.put(*self.launch(a), "later")
-        a.stop()
-        lose(a)
-        # A new disk differs from the former one only in the id of its file system, so the test changes the note's.
-        (note,) = notes_of(a)
-        note.write_text(note.read_text().replace(f" {os.statvfs('.').f_fsid} ", " 1 "))
-        a.launch()
-        self.says(a, "--restore-from is left over")
-        self.assertIn(f"remove {note} to restore this one", a.log())
-        note.unlink()
-        self.wait(lambda: a.probe("/health") == 200)
-        self.assertTrue(self.has(a))
+        a.do("snapshot", "save", "newer")
+        for member in members:
+            member.stop()
+        lose(*members)
+        for member in members:
+            member.launch()
+        self.says(a, "--restore-from is left over, because n9")
+        restart(a, f"--data-dir={a.name}.new")  # It has no note there.
+        self.says(a, "--restore-from is left over, because n1")
+        os.rename("newer", "backup")
+        self.assertTrue(self.has(c))
 
     def test_a_leftover_consent_and_another_cluster_id_found_nothing(self):
         a, b, _ = members = self.static(3, "--form-empty")

@@ -100,8 +100,13 @@ TEST_F(DecisionTest, AMemberRestoresNothingThatAnotherSourceMayOutdo) {
   other.mutable_restore_source()->set_backup_id(3);
   EXPECT_EQ(Next(), kWait);
   other.clear_restore_source();
-  data.spent_note = "note";
+  data.source.set_is_spent(true);
   EXPECT_EQ(Next(), kWait);
+  data.source.Swap(other.mutable_restore_source());
+  EXPECT_EQ(Next(), kWait);
+  data.repeats_restore = true;
+  EXPECT_EQ(Next(), kFound);
+  other.clear_restore_source();
 
   data.restore_from = data.archive_dir;
   data.source.Clear();
