@@ -23,6 +23,7 @@
 #include "server/member/restore/unfinished_migration.h"
 #include "storage/data_dir.h"
 #include "storage/disk.h"
+#include "storage/log_link.h"
 #include "storage/mapped_file.h"
 #include "storage/snapshot/backup_file.h"
 #include "storage/state/state_store.h"
@@ -76,6 +77,7 @@ absl::StatusOr<Config> ConfigOf(const RestoreOptions& options) {
   config.peer_tls.auto_tls = true;  // Peer URLs with https need certificates only when the member starts.
   KEEL_RETURN_IF_ERROR(config.Validate());
   KEEL_RETURN_IF_ERROR(config.ValidateFirstStart());
+  KEEL_RETURN_IF_ERROR(storage::CheckLogLink(options.data_dir, options.wal_dir, /*has_run=*/false));
   return config;
 }
 
@@ -256,11 +258,12 @@ absl::StatusOr<Restored> Restore(const RestoreOptions& options, const Unpack& un
   if (held != nullptr) {
     KEEL_RETURN_IF_ERROR(MoveUp(work, target.string()));
     std::move(remove_lock).Cancel();
-    return restored;
+  } else {
+    KEEL_RETURN_IF_ERROR(disk.Rename(work, target.string()));
+    std::move(remove_work).Cancel();
+    KEEL_RETURN_IF_ERROR(disk.SyncDir(target.parent_path().string()));
   }
-  KEEL_RETURN_IF_ERROR(disk.Rename(work, target.string()));
-  std::move(remove_work).Cancel();
-  KEEL_RETURN_IF_ERROR(disk.SyncDir(target.parent_path().string()));
+  KEEL_RETURN_IF_ERROR(storage::LinkLogDir(target.string(), options.wal_dir, /*has_run=*/false));
   return restored;
 }
 

@@ -39,6 +39,7 @@ struct RestoreOptions {
   std::vector<std::string> with_logs = {};  // The logs in these directories go on from the backup (member_log.h).
   bool trusts_logs = false;                 // Those logs need no hash that proves it.
   bool ends_early = false;                  // The state is that of a moment before the end of an archive.
+  std::string wal_dir = {};                 // The log is linked to it. It must not exist, or be empty.
 };
 
 struct Restored {

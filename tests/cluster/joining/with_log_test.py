@@ -88,10 +88,12 @@ class WithLogTest(OutageCase):
         self.assertIn("a member that the backup knows", restore(first, "snapshot", "restore", "foreign", key, log="wal"))
         self.assertIn("holds no log", restore(first, "snapshot", "restore", "backup", log="archive"))
         self.assertIn("takes an earlier moment only", restore(first, "restore", "--from=archive", "--to-revision=1", key, log="wal"))
-        self.assertIn("replayed the log", restore(first, "snapshot", "restore", "backup", key, log="wal"))
+        self.assertIn("is not an empty directory", restore(first, "snapshot", "restore", "backup", key, "--wal-dir=wal", log="wal"))
+        self.assertIn("replayed the log", restore(first, "snapshot", "restore", "backup", key, "--wal-dir=new", log="wal"))
         self.assertIn("replayed the log", restore(second, "restore", "--from=archive", key, log="wal"))
         for member in self.launch(first, second):
             self.assertEqual((self.has(member, "early"), self.has(member)), (True, True))
+        self.assertTrue(glob.glob("new/0*.log"))
 
     def test_a_restored_cluster_goes_on_from_the_backup_that_it_has_begun_with(self):
         (a,) = self.launch(*self.members(1, size=1))

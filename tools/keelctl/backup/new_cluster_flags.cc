@@ -8,6 +8,7 @@ namespace keel::ctl {
 
 void NewClusterFlags::AddTo(CLI::App* command) {
   command->add_option("--data-dir", data_dir, "the directory to make (default NAME.keel)");
+  command->add_option("--wal-dir", wal_dir, "a new or empty directory for the member's log");
   command->add_option("--name", name, "the member's name")->capture_default_str();
   command->add_option("--initial-cluster", initial_cluster,
                       "the new cluster's members (default NAME=http://localhost:2380)");
@@ -55,6 +56,7 @@ Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
   options->keys = *std::move(keys);
   options->name = name;
   options->data_dir = data_dir.empty() ? absl::StrCat(name, ".keel") : data_dir;
+  options->wal_dir = wal_dir;
   options->initial_cluster = *std::move(members);
   options->initial_cluster_token = token;
   options->initial_advertise_peer_urls = *std::move(urls);

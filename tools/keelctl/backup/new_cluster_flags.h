@@ -25,6 +25,7 @@ struct NewClusterFlags {
   server::KeySources encryption;
   std::vector<std::string> with_logs = {};
   bool trust_log = false;
+  std::string wal_dir = {};
 
   // Adds the flags to `command`. This object must stay alive until they are parsed.
   void AddTo(CLI::App* command);
