@@ -89,6 +89,7 @@ Response Founder::Standing() const {
   response.set_standing(Response::EMPTY);
   response.set_directory_id(options_.directory_id);
   response.set_origin(record_.origin());
+  response.set_revision(options_.revision);
   response.set_waits_for_all(options_.waits_for_all);
   *response.mutable_promised() = record_.promised();
   *response.mutable_accepted() = record_.accepted();
@@ -117,6 +118,7 @@ void Founder::End(const std::vector<Response>& responses, absl::Time now) {
     waits_for_ = "the cluster has to record this member's data directory, which needs a majority of the other members";
     return;
   }
+  if (HeedLaterState(heard)) return;
 
   heard[options_.member_id] = Standing();
   std::erase_if(heard, [this](const auto& entry) { return !IsFellow(entry.second); });
@@ -179,11 +181,26 @@ bool Founder::HeedMembers(const Responses& responses) {
       refusal_ = {.reason = absl::StrFormat(
                       "the data of member %x began with another state than that of member %x: restore all members from "
                       "the same backup with the same flags, or start this one with an empty data directory and "
-                      "--initial-cluster-state=existing",
-                      options_.member_id, id)};
+                      "--initial-cluster-state=existing. Keep this directory until you know that the others have its "
+                      "writes, which reach revision %d",
+                      options_.member_id, id, options_.revision)};
     }
   }
   return refusal_.has_value();
+}
+
+// A majority that is empty, or has an older backup, would otherwise found the cluster without that member's writes.
+bool Founder::HeedLaterState(const Responses& responses) {
+  for (const auto& [id, response] : responses) {
+    if (response.revision() <= options_.revision || IsFellow(response)) continue;
+    majority_since_ = absl::InfiniteFuture();
+    waits_for_ = absl::StrFormat(
+        "member %x has been restored to revision %d, but this one has only revision %d; restore all members from the "
+        "same backup with the same flags, or stop that member to go on without its writes",
+        id, response.revision(), options_.revision);
+    return true;
+  }
+  return false;
 }
 
 bool Founder::Enrol(const Responses& responses) {

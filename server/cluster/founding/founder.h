@@ -32,6 +32,7 @@ struct FounderOptions {
   absl::Duration grace = absl::Seconds(2);    // How long to wait for the rest once a majority has answered.
   absl::Duration backoff = absl::Seconds(1);  // The longest wait for a competing proposer to finish.
   uint64_t seed = 0;
+  int64_t revision = 0;  // That of the initial state.
 };
 
 // Not thread-safe.
@@ -77,6 +78,7 @@ class Founder {
 
   // These return true if the responses have decided the next step.
   bool HeedMembers(const Responses& responses);
+  bool HeedLaterState(const Responses& responses);
   bool HeedReleased(const Responses& responses);
   bool Enrol(const Responses& responses);
 
