@@ -14,6 +14,15 @@ namespace {
 
 bool Holds(const std::vector<uint64_t>& ids, uint64_t id) { return std::find(ids.begin(), ids.end(), id) != ids.end(); }
 
+// Returns zero if no member has started.
+uint32_t OldestVersionOf(const std::vector<MemberRecord>& members) {
+  std::optional<uint32_t> oldest;
+  for (const MemberRecord& member : members) {
+    if (!member.name.empty()) oldest = std::min(oldest.value_or(UINT32_MAX), member.version.running);
+  }
+  return oldest.value_or(0);
+}
+
 }  // namespace
 
 bool StoredMembership::Contains(uint64_t id) const {
@@ -178,6 +187,8 @@ void MemberBook::SetMembership(const StoredMembership& membership, const std::ve
   for (const MemberRecord& upsert : upserts) {
     if (!membership_.Contains(upsert.id)) continue;
     MemberRecord member = Find(upsert.id).value_or(MemberRecord{.id = upsert.id, .name = {}, .peer_urls = {}});
+    // A replacement votes before it has started. With an unknown version it would hold all newer features back.
+    if (!members_.contains(member.id) && Complete(member).votes()) member.version.running = OldestVersionOf(All());
     member.peer_urls = upsert.peer_urls;
     std::sort(member.peer_urls.begin(), member.peer_urls.end());
     Put(member, writes);

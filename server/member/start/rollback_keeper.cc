@@ -53,7 +53,7 @@ absl::Duration DefaultGrace(const storage::StateStore& state, const absl::Status
 // A member that has never started does not count, because a restored majority must serve without it.
 bool IgnoresRollbacks(const storage::MemberRecord& member) {
   const storage::VersionRecord& version = member.version;
-  return (version.running < kRollbacks.since && (version.running != 0 || !member.name.empty())) ||
+  return (version.running < kRollbacks.since && !member.name.empty()) ||
          (version.downgrade_target != 0 && version.downgrade_target < kRollbacks.since);
 }
 

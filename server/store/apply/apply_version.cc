@@ -51,7 +51,9 @@ absl::Status CommandExecutor::VersionChange(const command::VersionChange& change
 uint32_t CommandExecutor::OldestVersion(const storage::ApplyBatch& batch) {
   uint32_t oldest = UINT32_MAX;
   for (const storage::MemberRecord& member : batch.Members()) {
-    for (const uint32_t version : {member.version.running, member.version.downgrade_target}) {
+    // Versions before 0.4 assume no version for a replacement that has not started.
+    const uint32_t running = member.name.empty() ? 0 : member.version.running;
+    for (const uint32_t version : {running, member.version.downgrade_target}) {
       if (version != 0) oldest = std::min(oldest, version);
     }
   }

@@ -70,6 +70,15 @@ class HealingTest(JoinCase):
         lose(c)
         self.wait(lambda: set(listed(a)) == {"n9", "n10", "n12"} and voters(a) == 3)
 
+    def test_a_replacement_by_hand_holds_no_feature_back_and_joins(self):
+        a, _, c = self.launch(*self.members(3))
+        lose(c)
+        printed = self.wait(lambda: a.ctl("member", "replace", "n11", c.peer_url).stdout)
+        self.assertIn(b'ETCD_LISTEN_CLIENT_URLS="http://', printed)
+        a.do("role", "add", "reader")
+        self.launch(c)
+        self.wait(lambda: set(listed(a)) == {"n9", "n10", "n11"} and voters(a) == 3)
+
     def test_lost_quorum_waits_for_the_token_which_works_once(self):
         a, b, c = self.launch(*self.members(3))
         c.stop()

@@ -45,6 +45,15 @@ int PortsApart(const MembersResponse& response) {
   return 1;
 }
 
+// The peer port may have TLS although the client port has none, as with a join secret, or the reverse.
+Url::Scheme ClientScheme(const MembersResponse& response, Url::Scheme fallback) {
+  for (const Member& member : response.members) {
+    const auto client = ParseUrl(member.client_urls.empty() ? "" : member.client_urls.front());
+    if (client.ok() && !client->is_unix()) return client->scheme;
+  }
+  return fallback;
+}
+
 // Returns "n1=http://a:2380,n2=...". The flag needs unique names, so a member whose name is empty or taken is named by
 // its id. That is harmless, because members match each other by URL.
 std::string InitialCluster(const std::string& name, const MembersResponse& response) {
@@ -80,6 +89,7 @@ std::string MemberEnvironment(std::string name, const MembersResponse& response)
     AddOnce(ListenOn(*peer), &listen_peer);
     if (peer->is_unix()) continue;
     Url client = *peer;
+    client.scheme = ClientScheme(response, peer->scheme);
     const int port = peer->port - apart;
     client.port = static_cast<uint16_t>(port > 0 && port <= kPortMax ? port : kClientPort);
     AddOnce(client, &advertise_client);
