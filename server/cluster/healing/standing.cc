@@ -107,6 +107,8 @@ bool HasState(const Standing& member) {
 }
 
 bool CanVote(const Standing& member) {
+  // Version 0.3 shows its damage only by giving no token.
+  if (IsOlderVersion(member) && !HidesLog(member) && member.recovery_token().empty()) return false;
   return !member.is_outside() && !member.is_outdated() && !member.is_set_back() && !member.is_superseded() &&
          member.log() == Standing::SOUND && (member.state() == Standing::SOUND || !member.waits());
 }
@@ -119,9 +121,9 @@ bool HasToken(const Standing& member) { return !member.recovery_token().empty() 
 
 bool IsVoter(const Standing& member) { return absl::c_linear_search(member.voters(), member.member_id()); }
 
-bool HidesLog(const Standing& member) {
-  return member.directory_id() == 0 && member.last_index() == 0 && HasState(member);
-}
+bool IsOlderVersion(const Standing& member) { return member.cluster_id() != 0 && member.directory_id() == 0; }
+
+bool HidesLog(const Standing& member) { return IsOlderVersion(member) && member.last_index() == 0 && HasState(member); }
 
 std::string TroubleOf(const Standing& member) {
   if (!member.directory_of().empty()) return member.name() + " has the data directory of " + member.directory_of();

@@ -52,6 +52,8 @@ bool IsVoter(const joining::Standing& member);
 bool CanAcceptLoss(const joining::Standing& member);
 // Returns true if the operator can make the cluster go on from this member's data.
 bool HasToken(const joining::Standing& member);
+// Returns true for a member of a version before 0.4. It does not describe its damage, and lends no state or entries.
+bool IsOlderVersion(const joining::Standing& member);
 // Returns true for a version before 0.4 without --join, which does not say where its log ends.
 bool HidesLog(const joining::Standing& member);
 // Names the parts that are not sound, as in "the log of n2 is missing". It names no files, so anybody may see it.

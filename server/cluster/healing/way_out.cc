@@ -119,7 +119,7 @@ void ChooseMember(const joining::Standing& best, const Fellows& fellows, WayOut*
 
 std::string CommandOf(const WayOut& way, const std::string& own_file) {
   // An older version does not name its file.
-  const std::string& token_file = way.member.directory_id() == 0 ? own_file : way.member.recover_file();
+  const std::string& token_file = IsOlderVersion(way.member) ? own_file : way.member.recover_file();
   const bool recovers = way.step == WayOut::Step::kRecover;
   const char* const purpose = recovers ? " to make it the only member" : " to let it vote with what is left";
   if (token_file.empty()) {
@@ -130,8 +130,15 @@ std::string CommandOf(const WayOut& way, const std::string& own_file) {
                       " (with Helm: `helm upgrade RELEASE CHART --reuse-values --set recover=", way.token, "`)");
 }
 
+// Once damage is in play, an upgrade may end the outage without any loss.
+const joining::Standing* MemberToMend(const Fellows& fellows) {
+  const auto is_unfit = [](const joining::Standing& member) { return !CanVote(member) && !member.is_outside(); };
+  const joining::Standing* const unsettled = fellows.Unsettled();
+  return unsettled == nullptr && fellows.Newest(is_unfit) != nullptr ? fellows.Newest(IsOlderVersion) : unsettled;
+}
+
 std::string HowToSettle(const joining::Standing& member) {
-  if (HidesLog(member)) return absl::StrCat("restart ", member.name(), " with the newer version");
+  if (IsOlderVersion(member)) return absl::StrCat("restart ", member.name(), " with the newer version");
   if (!member.directory_of().empty()) return absl::StrCat("start ", member.name(), " on its own directory");
   if (member.state() == joining::Standing::UNREADABLE)
     return "mend the cause that is named in the log of " + member.name() +
@@ -144,10 +151,10 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   if (const std::vector<std::string> remedies = Remedies(fellows, survey, absent); !remedies.empty()) {
     const bool is_left_behind =
         fellows.Newest([](const auto& each) { return each.is_superseded() || each.has_yielded(); }) != nullptr;
-    way->advice = absl::StrCat(
-        absl::StrJoin(remedies, ", and "),
-        is_left_behind ? " to go on with the other side. To keep the data of the answering members instead, "
-                       : ", which loses nothing. If that is impossible, ");
+    way->advice =
+        absl::StrCat(absl::StrJoin(remedies, ", and "),
+                     is_left_behind ? " to go on with that data. To keep the data of the answering members instead, "
+                                    : ", which loses nothing. If that is impossible, ");
   }
   const joining::Standing& archivist = *std::ranges::max(fellows.Archivists(), {}, &joining::Standing::archived_index);
   const joining::Standing* const best = fellows.Newest(HasToken);
@@ -262,7 +269,7 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
     way.finding = "a sound majority answers, but has elected no leader";
     way.advice =
         "see in the members' logs whether they reach each other both ways, and whether their disks take writes";
-  } else if (const joining::Standing* const unsettled = fellows.Unsettled(); unsettled != nullptr) {
+  } else if (const joining::Standing* const unsettled = MemberToMend(fellows); unsettled != nullptr) {
     way.member = *unsettled;
     way.advice = absl::StrCat(
         HowToSettle(*unsettled),

@@ -63,10 +63,14 @@ uint64_t KnownOwnerOf(const FormerLog& log, const storage::StateStore& store) {
   return 0;
 }
 
-// A log of a version before 0.4 has no mark, so only its entries can speak against it.
+// A log of a version before 0.4 has no mark, so only its data directory can speak against it.
 bool KnowsAny(const FormerCluster& logs, const storage::StateStore& store) {
   return store.bootstrapped() && std::ranges::any_of(logs, [&store](const FormerLog& log) {
-           return !absl::IsUnavailable(storage::LogClaim::Take(log.dir, KnownOwnerOf(log, store)).status());
+           const auto is_owner = [&log](const storage::MemberRecord& member) {
+             return !log.identity.has_value() || log.identity->directory_id == member.directory.id;
+           };
+           return std::ranges::any_of(store.members(), is_owner) &&
+                  !absl::IsUnavailable(storage::LogClaim::Take(log.dir, KnownOwnerOf(log, store)).status());
          });
 }
 
@@ -228,7 +232,8 @@ absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& l
       *newest.source,
       absl::StrCat("has no hash of the entries from ", applied.index.value(), " to ", best.last().value(),
                    ", so nothing proves that it goes on from this backup; add the log of another member. "
-                   "If no member has ever been started on an older copy, add --trust-log"));
+                   "If both are of one cluster, and its members have not been started empty or on older copies, add "
+                   "--trust-log"));
 }
 
 }  // namespace

@@ -36,7 +36,7 @@ ArchiveQuestion QuestionFor(const Fellows& fellows) {
 // Gives the advised token its limits, unless its member runs version 0.3.
 void LimitToken(WayOut* way) {
   const std::string& token = CanAcceptLoss(way->member) ? way->member.loss_token() : way->member.recovery_token();
-  if (token.empty() || way->member.directory_id() == 0) return;
+  if (token.empty() || IsOlderVersion(way->member)) return;
   const std::string limited =
       WithExpiry(way->promised_index == 0 ? token : absl::StrCat(token, "-", way->promised_index), absl::Now());
   for (std::string* const text : {&way->token, &way->advice}) absl::StrReplaceAll({{token, limited}}, text);

@@ -214,7 +214,7 @@ class Examination {
       } else if (!member.status.ok() && member.metrics.ok() && member.metrics->Sum("keel_recovery_info") > 0) {
         Say(Severity::kProblem, "members",
             absl::StrCat(Named(member), " is up, but tells no status: ", member.status.status().message()),
-            "follow the finding on recovery; a login needs a quorum");
+            "follow the finding on recovery; with authentication, a login needs a quorum");
       } else if (!member.status.ok()) {
         Say(Severity::kProblem, "members",
             absl::StrCat(Named(member), " does not answer: ", member.status.status().message()),

@@ -87,7 +87,8 @@ std::vector<Finding> ExamineRecovery(const ClusterFacts& facts) {
     return absl::StrSplit(advice["heard"], ',', absl::SkipEmpty());
   };
   const auto rank = [&heard_by](MetricsPage::Labels& advice) {
-    return std::tuple(heard_by(advice).size(), std::strtoull(advice["term"].c_str(), nullptr, 10),
+    return std::tuple(heard_by(advice).size(), !advice["advice"].empty(),
+                      std::strtoull(advice["term"].c_str(), nullptr, 10),
                       std::strtoull(advice["index"].c_str(), nullptr, 10));
   };
   MetricsPage::Labels best;
