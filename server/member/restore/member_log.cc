@@ -191,32 +191,39 @@ absl::StatusOr<bool> ReplayAndCompare(const storage::LogRun& log, const FormerCl
   return !checks.empty();
 }
 
-absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& logs, storage::StateStore* store,
-                           Restored* restored) {
-  const raft::EntryId applied{raft::Term(store->applied().term), raft::Index(store->applied().index)};
-  KEEL_ASSIGN_OR_RETURN(const std::vector<ReadLog> read, ReadLogs(options, logs, *store, applied));
-  const ReadLog& newest = *std::ranges::max_element(read, {}, RankOfLog);
+absl::Status WhyLogAddsNothing(const ReadLog& newest, raft::EntryId applied) {
   if (newest.runs.empty()) {
     return UnusableLog(
-        logs.front(),
-        absl::StrCat("has no entry after ", applied.index.value(),
-                     ". If its member has only lagged, leave the flag out. After a recovery or a start on "
-                     "older copies it may have other writes, which an earlier backup keeps"));
+        *newest.source,
+        absl::StrCat(
+            "has no entry after ", applied.index.value(),
+            ". If its member has only lagged, leave the flag out for all members. After a recovery or a start on "
+            "older copies it may have other writes, which an earlier backup keeps"));
   }
-  const storage::LogRun& best =
-      std::ranges::max_element(read, {}, [](const auto& each) { return RankOfRun(each.salvage.log); })->salvage.log;
-  if (best.entries.empty() && newest.salvage.resumes_after <= applied.index) {
+  if (newest.salvage.resumes_after <= applied.index) {
     return UnusableLog(*newest.source,
                        absl::StrCat("has gone on from other entries than the backup, which ends with entry ",
                                     applied.index.value(), " of term ", applied.term.value(),
                                     "; name a backup of its own side, or one from before the two parted"));
   }
-  if (best.entries.empty()) {
-    return UnusableLog(*newest.source,
-                       absl::StrCat("does not go on from entry ", applied.index.value(), " of term ",
-                                    applied.term.value(), ", but resumes after entry ",
-                                    newest.salvage.resumes_after.value(), "; name a later backup of its cluster"));
-  }
+  return UnusableLog(*newest.source,
+                     absl::StrCat("does not go on from entry ", applied.index.value(), " of term ",
+                                  applied.term.value(), ", but resumes after entry ",
+                                  newest.salvage.resumes_after.value(), "; name a later backup of its cluster"));
+}
+
+absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& logs, storage::StateStore* store,
+                           Restored* restored) {
+  const raft::EntryId applied{raft::Term(store->applied().term), raft::Index(store->applied().index)};
+  KEEL_ASSIGN_OR_RETURN(const std::vector<ReadLog> read, ReadLogs(options, logs, *store, applied));
+  const ReadLog& newest = *std::ranges::max_element(read, {}, RankOfLog);
+  const storage::LogRun& best =
+      std::ranges::max_element(read, {}, [](const auto& each) { return RankOfRun(each.salvage.log); })->salvage.log;
+  const bool is_in_backup =
+      newest.runs.empty() && std::ranges::any_of(logs, [&](const FormerLog& log) {
+        return std::ranges::count(ReadHashFile(log.dir, options.keys), applied, &NotedHash::entry) > 0;
+      });
+  if (best.entries.empty() && !is_in_backup) return WhyLogAddsNothing(newest, applied);
   restored->last_log_index = best.last().value();
   for (const ReadLog& each : read) {
     KEEL_ASSIGN_OR_RETURN(restored->log_warning, WhyLogMayHaveMore(options, each, best));

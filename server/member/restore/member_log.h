@@ -16,8 +16,8 @@ namespace keel::server {
 absl::Status MakeInitialState(const RestoreOptions& options, const std::string& dir);
 
 // Applies the newest log that `options.with_logs` can be joined to on top of `store`, committed or not, as a recovery
-// does. Fails if that adds no entry, or if a log is in use, or may be of another cluster or side. If the logs' cluster
-// may have been restored from `store`, it calls `adjust` to repeat what that restore has changed in it.
+// does. Fails if no log reaches `store`, or if a log is in use, or may be of another cluster or side. If the logs'
+// cluster may have been restored from `store`, it calls `adjust` to repeat what that restore has changed in it.
 absl::Status ReplayMemberLogs(const RestoreOptions& options, const std::function<absl::Status()>& adjust,
                               storage::StateStore* store, Restored* restored);
 

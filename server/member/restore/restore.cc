@@ -23,6 +23,7 @@
 #include "server/member/restore/unfinished_migration.h"
 #include "storage/data_dir.h"
 #include "storage/disk.h"
+#include "storage/log_claim.h"
 #include "storage/log_link.h"
 #include "storage/mapped_file.h"
 #include "storage/snapshot/backup_file.h"
@@ -263,7 +264,10 @@ absl::StatusOr<Restored> Restore(const RestoreOptions& options, const Unpack& un
     std::move(remove_work).Cancel();
     KEEL_RETURN_IF_ERROR(disk.SyncDir(target.parent_path().string()));
   }
+  if (options.wal_dir.empty()) return restored;
   KEEL_RETURN_IF_ERROR(storage::LinkLogDir(target.string(), options.wal_dir, /*has_run=*/false));
+  KEEL_RETURN_IF_ERROR(storage::CreateDirs(options.wal_dir));  // It may be the folder log itself, which needs no link.
+  KEEL_RETURN_IF_ERROR(storage::LogClaim::Mark(options.wal_dir, dir->identity()->directory_id));
   return restored;
 }
 

@@ -90,6 +90,7 @@ class WithLogTest(OutageCase):
         self.assertIn("takes an earlier moment only", restore(first, "restore", "--from=archive", "--to-revision=1", key, log="wal"))
         self.assertIn("is not an empty directory", restore(first, "snapshot", "restore", "backup", key, "--wal-dir=wal", log="wal"))
         self.assertIn("replayed the log", restore(first, "snapshot", "restore", "backup", key, "--wal-dir=new", log="wal"))
+        self.assertIn("is not an empty directory", restore(second, "snapshot", "restore", "backup", "--wal-dir=new", log=""))
         self.assertIn("replayed the log", restore(second, "restore", "--from=archive", key, log="wal"))
         for member in self.launch(first, second):
             self.assertEqual((self.has(member, "early"), self.has(member)), (True, True))
@@ -214,6 +215,7 @@ class WithLogTest(OutageCase):
         self.put(*self.launch(a), "one side")
         a.do("snapshot", "save", "backup")
         a.stop()
+        self.assertIn("restored 2 keys", restore(*self.static(1), "snapshot", "restore", "backup", log=a.name))
         a.set("--data-dir=copy")
         self.launch(a)
         for number in range(5):
