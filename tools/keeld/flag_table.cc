@@ -443,7 +443,7 @@ const Flag kFlags[] = {
     {.name = "repeat-restore",
      .kind = kBool,
      .default_text = "false",
-     .help = "Load the backup of --restore-from whenever all members are empty, even if they have served with it. "
+     .help = "Load the data of --restore-from whenever all members are empty, even if they have served with it. "
              "Leave it set only in a test fixture.",
      .set = SetBool<&Config::repeat_restore>},
     {.name = "restore-identity",

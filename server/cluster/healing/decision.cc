@@ -151,7 +151,8 @@ class StartRules {
   }
   Decision Form(const FirstData& data) const {
     const std::optional<std::string> cause = WhyNotBegin(own_, data, flags_.forms_empty, survey_);
-    if (!cause.has_value()) return {kFound};
+    const std::optional<std::string> leftover = FindLeftoverRestore(own_, data, survey_);
+    if (!cause.has_value()) return leftover.has_value() ? Decision{kWait, *leftover} : Decision{kFound};
     return {.step = kWait,
             .reason = data.restore_from.empty()
                           ? "an archive or a backup may hold the cluster's writes, so it needs --restore-from"

@@ -44,18 +44,9 @@ std::optional<std::string> FindBetterSource(const FirstData& data, const joining
                       ", or restart it without the flag to give them up");
 }
 
-std::optional<std::string> WhyNotRestore(const joining::Standing& own, const FirstData& data, const Survey& others) {
+std::optional<std::string> WhyNotRestore(const FirstData& data, const Survey& others) {
   for (const joining::Standing& other : others.answers) {
     if (std::optional<std::string> better = FindBetterSource(data, other); better.has_value()) return better;
-  }
-  // An archive has kept up with the cluster, but a backup has not.
-  const auto spent =
-      std::ranges::find_if(others.answers, [](const auto& other) { return other.restore_source().is_spent(); });
-  if (!data.repeats_restore && (data.source.is_spent() || spent != others.answers.end())) {
-    return absl::StrCat("--restore-from is left over, because ", data.source.is_spent() ? own.name() : spent->name(),
-                        " has served with it, and the backup lacks the writes since; bring back the members' "
-                        "directories, or name a newer backup, or restart ",
-                        own.name(), " with --repeat-restore to give those writes up");
   }
   const auto furthest = std::ranges::max_element(others.answers, {}, &joining::Standing::archived_revision);
   if (data.archive_dir != data.restore_from || furthest == others.answers.end() ||
@@ -71,8 +62,21 @@ std::optional<std::string> WhyNotRestore(const joining::Standing& own, const Fir
 
 std::optional<std::string> WhyNotBegin(const joining::Standing& own, const FirstData& data, bool forms_empty,
                                        const Survey& others) {
-  return data.restore_from.empty() ? WhyNotBeginEmpty(own, data, forms_empty, others)
-                                   : WhyNotRestore(own, data, others);
+  return data.restore_from.empty() ? WhyNotBeginEmpty(own, data, forms_empty, others) : WhyNotRestore(data, others);
+}
+
+std::optional<std::string> FindLeftoverRestore(const joining::Standing& own, const FirstData& data,
+                                               const Survey& others) {
+  const auto spent = std::ranges::find_if(others.answers, [&data](const joining::Standing& other) {
+    const joining::RestoreSource& theirs = other.restore_source();
+    return theirs.is_spent() && theirs.backup_id() == data.source.backup_id() &&
+           theirs.archive_revision() == data.source.archive_revision();
+  });
+  if (data.repeats_restore || (!data.source.is_spent() && spent == others.answers.end())) return std::nullopt;
+  return absl::StrCat("--restore-from is left over, because ", data.source.is_spent() ? own.name() : spent->name(),
+                      " has served with it, and its data lacks the writes since; bring back the members' directories, "
+                      "or name newer data, or restart ",
+                      own.name(), " with --repeat-restore to give those writes up");
 }
 
 int64_t RevisionLeftInArchives(const FirstData& data, const Survey& others) {

@@ -31,6 +31,10 @@ struct FirstData {
 std::optional<std::string> WhyNotBegin(const joining::Standing& own, const FirstData& data, bool forms_empty,
                                        const Survey& others);
 
+// Returns a further reason to wait, if a member has served with this very source. The text names no files.
+std::optional<std::string> FindLeftoverRestore(const joining::Standing& own, const FirstData& data,
+                                               const Survey& others);
+
 // Returns the highest revision in those archives of the members that are not being restored.
 int64_t RevisionLeftInArchives(const FirstData& data, const Survey& others);
 

@@ -77,7 +77,7 @@ FirstData LookAtFirstData(const Config& config) {
   FirstData data{.archive_dir = config.archive_dir, .restore_from = config.restore_from};
   if (!config.restore_from.empty()) {
     data.source = DescribeRestoreSource(config.restore_from);
-    data.source.set_is_spent(HasServedWithBackup(config, data.source.backup_id()));
+    data.source.set_is_spent(HasServedBeyond(config, data.source));
     data.repeats_restore = config.repeat_restore;
     if (config.archive_dir == config.restore_from) {
       data.archived_revision = data.source.archive_revision();

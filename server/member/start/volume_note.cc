@@ -28,7 +28,8 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
        << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " " << note.flags_id << " "
-       << note.consent << " " << note.backup_id << " " << std::quoted(AbsoluteDir(config.data_dir)) << "\n";
+       << note.consent << " " << note.backup_id << " " << note.rollback_revision << " "
+       << std::quoted(AbsoluteDir(config.data_dir)) << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -48,7 +49,9 @@ void SaveVolumeNote(const Config& config, const VolumeNote& note) {
 
 void DescribeProgress(const storage::StateStore& store, VolumeNote* note) {
   note->applied_index = store.applied().index;
-  if (LayoutOf(store).has_rollback()) note->restored_revision = store.current_revision().value();
+  const joining::Layout layout = LayoutOf(store);
+  note->rollback_revision = layout.rollback().revision();
+  if (layout.has_rollback()) note->restored_revision = store.current_revision().value();
   note->members.clear();
   for (const storage::MemberRecord& member : store.members()) {
     if (!member.name.empty() && member.id != note->member_id) note->members[member.name] = member.directory.id;
@@ -65,7 +68,8 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
       note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied >>
-      note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >> std::quoted(note.data_dir);
+      note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >> note.rollback_revision >>
+      std::quoted(note.data_dir);
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;
@@ -132,10 +136,12 @@ bool MayFormEmpty(const Config& config) {
   return config.form_empty && HasFreshConsent(config, ReadVolumeNote(config).value_or(VolumeNote()));
 }
 
-bool HasServedWithBackup(const Config& config, uint64_t backup_id) {
+bool HasServedBeyond(const Config& config, const joining::RestoreSource& source) {
   const std::optional<VolumeNote> note = ReadVolumeNote(config);
-  return backup_id != 0 && note.has_value() && !HasFreshConsent(config, *note) &&
-         (note->backup_id == 0 || note->backup_id == backup_id);
+  if (!note.has_value() || HasFreshConsent(config, *note)) return false;
+  if (source.backup_id() != 0) return note->backup_id == 0 || note->backup_id == source.backup_id();
+  return config.restore_from != config.archive_dir && source.archive_revision() != 0 &&
+         source.archive_revision() < note->rollback_revision;
 }
 
 void WarnOfSpentConsent(const Config& config) {

@@ -35,6 +35,7 @@ struct VolumeNote {
   uint64_t flags_id = 0;              // The cluster id that follows from --initial-cluster.
   uint32_t consent = 0;               // A hash of --restore-from and --form-empty, or zero without them.
   uint64_t backup_id = 0;             // The IdOfBackupFile() of --restore-from.
+  int64_t rollback_revision = 0;      // That of the last Rollback.
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
   std::string data_dir = {};          // It is absolute.
   std::map<std::string, uint64_t> members = {};  // The directory ids of the other members, by name.
@@ -54,8 +55,9 @@ bool NoteForce(const Config& config);
 std::set<std::string> FormerPeers(const Config& config);
 // Returns true if the member has --form-empty, and has not served with that flag in its last run.
 bool MayFormEmpty(const Config& config);
-// Returns true if the member's last run had this --restore-from, and the same backup behind it.
-bool HasServedWithBackup(const Config& config, uint64_t backup_id);
+// Returns true if the member's last run had this --restore-from too, and its `source` has not kept up: it is the same
+// backup, or an archive into which the restored cluster has not written.
+bool HasServedBeyond(const Config& config, const joining::RestoreSource& source);
 // Logs how to go on if FormerPeers() or MayFormEmpty() ignores a flag of an empty member.
 void WarnOfSpentConsent(const Config& config);
 

@@ -162,6 +162,21 @@ class ArchivesTest(OutageCase):
         os.rename("newer", "backup")
         self.assertTrue(self.has(c))
 
+    def test_a_leftover_flag_restores_only_an_archive_that_has_kept_up(self):
+        (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
+        self.archive(a, "early")
+        lose(a)
+        shutil.copytree("archive", "fetched")
+        a.set("--restore-from=fetched")
+        self.archive(*self.launch(a))
+        a.stop()
+        lose(a)
+        a.launch()
+        self.advice("--restore-from is left over", a)
+        kill(a)
+        shutil.copytree("archive", "fetched", dirs_exist_ok=True)
+        self.assertTrue(self.has(*self.launch(a)))
+
     def test_a_leftover_consent_and_another_cluster_id_found_nothing(self):
         a, b, _ = members = self.static(3, "--form-empty")
         a.set("--archive-dir=archive", "--archive-interval=100ms")

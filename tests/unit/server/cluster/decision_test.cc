@@ -102,7 +102,8 @@ TEST_F(DecisionTest, AMemberRestoresNothingThatAnotherSourceMayOutdo) {
   other.clear_restore_source();
   data.source.set_is_spent(true);
   EXPECT_EQ(Next(), kWait);
-  data.source.Swap(other.mutable_restore_source());
+  *other.mutable_restore_source() = data.source;
+  data.source.clear_is_spent();
   EXPECT_EQ(Next(), kWait);
   data.repeats_restore = true;
   EXPECT_EQ(Next(), kFound);
