@@ -5,10 +5,13 @@
 #include "absl/strings/str_cat.h"
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "proto/founding.pb.h"
+#include "server/cluster/founding/record_file.h"
 #include "server/member/joining/join_file.h"
 #include "server/member/start/cache_folder.h"
 #include "server/member/start/volume_note.h"
-#include "storage/data_dir.h"
+#include "storage/data_files.h"
+#include "storage/state/beginning.h"
 
 namespace keel::server {
 namespace {
@@ -28,12 +31,20 @@ absl::Time ModifiedAt(const std::string& path) {
   return ::stat(path.c_str(), &file) == 0 ? absl::TimeFromTimespec(file.st_mtim) : absl::InfinitePast();
 }
 
-// Returns true if a start since the member's last one may have had the flag, and has not found the member.
+// Returns true if a start since the member's last one may have had the flag, and has not got at the directory.
 bool HasStrayClaim(const Config& config, const joining::Record& record) {
   const absl::Time started_at = absl::FromUnixMicros(record.started_at());
   const absl::Time unread_at = ModifiedAt(CachePathOf(kUnreadSettingsMark));
   return ModifiedAt(CachePathOf(AddressMarkOf(config))) > started_at ||
          (!config.settings_file.empty() && unread_at > std::max(started_at, ModifiedAt(config.settings_file)));
+}
+
+// Versions before 0.4 do not note the flag. It leaves a founding by this member alone, on data that was there before.
+bool MayBeFromOlderVersion(const Config& config, const joining::Record& record) {
+  founding::Record founded;
+  return record.started_at() == 0 &&
+         ReadRecordFile(storage::Disk::Real(), config.data_dir + "/" + storage::kFoundingName, &founded).ok() &&
+         founded.charter().seats_size() == 1 && founded.origin() != storage::EmptyBeginning();
 }
 
 bool NoteForceInDirectory(const Config& config, JoinFile* file) {
@@ -51,12 +62,13 @@ bool ClaimForce(const Config& config) {
   const bool has_record = storage::DataDir::HasIdentity(config.data_dir).value_or(false) && file.Read().ok();
   const joining::Record record = file.record();
   const bool was_forced = record.was_forced() || ReadVolumeNote(config).value_or(VolumeNote()).was_forced ||
-                          (forces && HasStrayClaim(config, record));
+                          (forces && (HasStrayClaim(config, record) || MayBeFromOlderVersion(config, record)));
   if (!forces) ::unlink(CachePathOf(AddressMarkOf(config)).c_str());
   const std::string& owner = record.last_name().empty() ? record.name() : record.last_name();
-  const bool is_stray = !has_record || (!owner.empty() && owner != config.name);
+  const bool is_in_use = (forces || was_forced) && storage::DataDir::IsInUse(config.data_dir);
+  const bool is_stray = !has_record || is_in_use || (!owner.empty() && owner != config.name);
   if (forces && is_stray) WriteCacheFile(AddressMarkOf(config), "").IgnoreError();
-  if ((!forces && !was_forced) || storage::DataDir::IsInUse(config.data_dir)) return false;
+  if ((!forces && !was_forced) || is_in_use) return false;
   if (forces && was_forced) {
     KEEL_LOG_WARN(
         "--force-new-cluster counts for one start, also one that fails, and the last start had it too; to use it "

@@ -358,14 +358,20 @@ class ConsentTest(OutageCase):
             del c.settings["force-new-cluster"]
             self.launch(c)
 
-        # A start that finds the member still running spends nothing.
+        # A start that finds the member still running spends the flag too.
         kill(a, *others)
         running = c.process
         c.set("--force-new-cluster")
         c.launch()
         self.assertEqual(c.process.wait(120), 1)
         c.process = running
+        for value, text in ("true", "ignoring --force-new-cluster"), ("false", "serving client traffic"):
+            c.stop()
+            c.set(f"--force-new-cluster={value}")
+            c.launch()
+            self.wait(lambda text=text: text in c.log()[c.log_start:])
         c.stop()
+        c.set("--force-new-cluster")
         self.assertEqual(len(listed(*self.launch(c))), 1)
 
     def test_a_token_is_void_once_it_would_lose_more_than_its_advice_said(self):

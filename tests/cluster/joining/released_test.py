@@ -41,6 +41,19 @@ class ReleasedTest(OutageCase):
         self.upgrade_as_advised(c, a)
         self.advice("--accept-data-loss=", a, c)
 
+    def test_a_forced_start_before_the_upgrade_has_spent_the_flag(self):
+        a, b, c = members = self.static(3)
+        a.program = b.program = c.program = released("keeld", "0.3")
+        kill(*self.launch(*members))
+        for member in a, b:
+            member.set("--force-new-cluster")
+        self.launch(a)
+        a.stop()
+        for member, text in (a, "ignoring --force-new-cluster"), (b, "forced a new cluster"):
+            member.program = KEELD
+            kill(*self.launch(member))
+            self.assertIn(text, member.log())
+
     def test_a_trusted_log_must_still_be_of_the_backups_cluster(self):
         (a,) = self.static(1)
         a.program = released("keeld", "0.3")
