@@ -49,9 +49,11 @@ absl::Status CheckFlags(const Config& config, const Bootstrapped& member, const 
                            std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(),
                                        [&identity](const InitialMember& m) { return m.name == identity.name; });
   if (is_anothers) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "data directory ", member.data_dir->path(), " belongs to member ", HexId(identity.member_id), " (",
-        identity.name, "), but the flags name this one ", config.name, "; name another --data-dir, or correct --name"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("data directory ", member.data_dir->path(), " belongs to member ", HexId(identity.member_id), " (",
+                     identity.name, "), but the flags name this one ", config.name,
+                     "; name another --data-dir, or correct --name. If the members have exchanged their directories, "
+                     "add --initial-cluster-state=existing"));
   }
   if (!has_same_id && !member.data_dir->has_outgrown_flags() && !config.force_new_cluster && !config.drill) {
     // The members in --initial-cluster must belong to this member's cluster. If none answers, a matching cluster token

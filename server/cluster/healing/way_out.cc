@@ -139,7 +139,9 @@ const joining::Standing* MemberToMend(const Fellows& fellows) {
 
 std::string HowToSettle(const joining::Standing& member) {
   if (IsOlderVersion(member)) return absl::StrCat("restart ", member.name(), " with the newer version");
-  if (!member.directory_of().empty()) return absl::StrCat("start ", member.name(), " on its own directory");
+  if (!member.directory_of().empty())
+    return absl::StrCat("start ", member.name(), " on its own directory, or with --name=", member.directory_of(),
+                        " if this is that member's latest one");
   if (member.state() == joining::Standing::UNREADABLE)
     return "mend the cause that is named in the log of " + member.name() +
            ", such as a wrong mount or directory, an older copy or missing rights";
@@ -259,7 +261,7 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
   }
   for (const joining::Standing& other : survey.answers) {
     if (!HasState(other) || other.is_outside() || !names.insert(other.name()).second) continue;
-    if (other.has_yielded()) continue;
+    if (other.has_yielded() || (other.member_id() == own.member_id() && !own.directory_of().empty())) continue;
     if (own.is_set_back() && !other.is_set_back()) return std::nullopt;  // The other one has the later data.
     troubles.insert(absl::StrCat("; ", other.name(), " has the data of another cluster than ", own.name(),
                                  ", so stop it unless that is the one to keep"));
