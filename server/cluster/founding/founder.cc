@@ -90,6 +90,7 @@ Response Founder::Standing() const {
   response.set_directory_id(options_.directory_id);
   response.set_origin(record_.origin());
   response.set_revision(options_.revision);
+  response.set_applied_index(options_.applied_index);
   response.set_waits_for_all(options_.waits_for_all);
   *response.mutable_promised() = record_.promised();
   *response.mutable_accepted() = record_.accepted();
@@ -190,14 +191,19 @@ bool Founder::HeedMembers(const Responses& responses) {
 }
 
 // A majority that is empty, or has an older backup, would otherwise found the cluster without that member's writes.
+// The index counts first, because a restore may bump the revision, and a change of users does not raise it.
 bool Founder::HeedLaterState(const Responses& responses) {
   for (const auto& [id, response] : responses) {
-    if (response.revision() <= options_.revision || IsFellow(response)) continue;
+    if (std::pair(response.applied_index(), response.revision()) <=
+            std::pair(options_.applied_index, options_.revision) ||
+        IsFellow(response))
+      continue;
     majority_since_ = absl::InfiniteFuture();
     waits_for_ = absl::StrFormat(
-        "member %x has been restored to revision %d, but this one has only revision %d; restore all members from the "
+        "member %x has been restored to entry %d (revision %d), but this one is at entry %d (revision %d); restore all "
+        "members from the "
         "same backup with the same flags, or stop that member to go on without its writes",
-        id, response.revision(), options_.revision);
+        id, response.applied_index(), response.revision(), options_.applied_index, options_.revision);
     return true;
   }
   return false;

@@ -32,7 +32,8 @@ struct FounderOptions {
   absl::Duration grace = absl::Seconds(2);    // How long to wait for the rest once a majority has answered.
   absl::Duration backoff = absl::Seconds(1);  // The longest wait for a competing proposer to finish.
   uint64_t seed = 0;
-  int64_t revision = 0;  // That of the initial state.
+  int64_t revision = 0;  // These two are those of the initial state.
+  uint64_t applied_index = 0;
 };
 
 // Not thread-safe.

@@ -76,6 +76,7 @@ FounderOptions FoundingFile::Complete(FounderOptions options) const {
   for (const uint64_t id : store_->membership().voters) options.listed.insert(id);
   options.is_restored = store_->applied().index > 1 || store_->current_revision().value() > 1;
   options.revision = store_->current_revision().value();
+  options.applied_index = store_->applied().index;
   options.has_entries = has_entries_;
   return options;
 }

@@ -34,10 +34,6 @@ bool Lists(const Standing& lister, const Standing& member) {
   return std::ranges::count(lister.members(), member.member_id(), &Standing::Member::id) > 0;
 }
 
-bool IsOnlyVoter(const Standing& member) {
-  return member.voters_size() == 1 && member.voters(0) == member.member_id() && member.outgoing_voters().empty();
-}
-
 // The rules in the order of the table in README.md. Each returns nullopt if it does not apply.
 class StartRules {
  public:
@@ -48,10 +44,10 @@ class StartRules {
     if (own_.state() == Standing::UNREADABLE) return {kWait, TroubleOf(own_) + "; its log names the cause"};
     if (own_.cluster_id() == 0) return Empty();
     for (const auto rule :
-         {&StartRules::Drill, &StartRules::Misnamed, &StartRules::Copy, &StartRules::Foreign, &StartRules::Rivalled,
-          &StartRules::Led, &StartRules::Forked, &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated,
-          &StartRules::Repair, &StartRules::LeftBehind, &StartRules::Borrowing, &StartRules::Consent,
-          &StartRules::Damaged}) {
+         {&StartRules::Drill, &StartRules::Misnamed, &StartRules::Copy, &StartRules::Foreign,
+          &StartRules::RestoredAlone, &StartRules::Rivalled, &StartRules::Led, &StartRules::Forked,
+          &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated, &StartRules::Repair,
+          &StartRules::LeftBehind, &StartRules::Borrowing, &StartRules::Consent, &StartRules::Damaged}) {
       if (std::optional<Decision> decision = (this->*rule)(); decision.has_value()) return *std::move(decision);
     }
     if (own_.is_set_back()) return RunOlderCopy();
@@ -248,6 +244,21 @@ class StartRules {
                                own_.cluster_id(), foreign)};
   }
 
+  // Such a member needs nobody to found its cluster, and has another cluster id than its former peers.
+  Verdict RestoredAlone() const {
+    if (!own_.waits() || !AwaitsAdmission(own_) || !IsOnlyVoter(own_) || !flags_.names_peers) return std::nullopt;
+    for (const Standing& other : survey_.answers) {
+      if (other.cluster_id() == 0 || other.cluster_id() == own_.cluster_id()) continue;
+      return Decision{kWait, absl::StrCat("this member has been restored alone, but the one at ",
+                                          absl::StrJoin(other.peer_urls(), ","),
+                                          " has data too, and may hold later writes; choose the data to keep, and stop "
+                                          "the other member (docs/outage.md, step 4)")};
+    }
+    // The others may have been restored in the same way, and be starting too.
+    if (now_.waited >= 1 || (survey_.silent.empty() && survey_.errors.empty())) return std::nullopt;
+    return Decision{kWait, "looking for members with other data before serving the restored one"};
+  }
+
   // A side that can be a majority would otherwise take over at the other one's next restart, or fork again at the next
   // partition. It may take over from one that is newer and has fewer entries, such as old machines that have booted
   // first.
@@ -341,8 +352,9 @@ class StartRules {
                                 : absl::StrCat("the cluster has gone on from other data, and lacks entries that ",
                                                own_.name(), " has committed");
     const std::string token = LossToken(absl::StrCat(own_.last_term(), "/", own_.last_index()));
-    // A rollback after the fork shows that the operator has accepted this loss already.
-    const bool is_accepted = fork.has_value() && leader->rollback_index() >= *fork && !leader->rollback_is_unasked();
+    // A rollback after the fork shows that the operator has accepted this loss already, unless this is a newer backup.
+    const bool is_accepted = !AwaitsAdmission(own_) && fork.has_value() && leader->rollback_index() >= *fork &&
+                             !leader->rollback_is_unasked();
     if (!Accepts(token) && (!is_accepted || CouldHaveGoneOn())) return AwaitChoice(why, token, *leader);
     const bool keeps_id = Lists(*leader, own_) && !own_.is_outdated() && !now_.has_lost_vote && !now_.record.leaves();
     if (keeps_id) return Decision{.step = kRepair, .reason = why, .drops_fork = true};
@@ -487,6 +499,8 @@ class StartRules {
     const Standing* const newer =
         fellows_.Newest([kept](const Standing& other) { return HasToken(other) && LogEnd(other) > LogEnd(*kept); });
     if (newer != nullptr) return newer->name() + " holds later writes";
+    if (const Standing* const restored = fellows_.RestoredBeyond(kept->last_index()); restored != nullptr)
+      return restored->name() + " has been restored from a backup with later writes";
     // A token comes with advice that names this loss, but the flag does not.
     const Standing* const further = fellows_.Newest([this](const Standing& other) {
       return &other != &own_ && other.log() != Standing::SOUND && other.synced_index() > own_.last_index();

@@ -31,6 +31,7 @@ struct StartFlags {
   uint64_t member_id = 0;
   bool forms_empty = false;  // --form-empty
   bool holds_force = false;  // It is this start that has noted --force-new-cluster as used.
+  bool names_peers = false;  // The member has --join, or others in --initial-cluster.
 };
 
 struct Situation {

@@ -121,6 +121,10 @@ bool HasToken(const Standing& member) { return !member.recovery_token().empty() 
 
 bool IsVoter(const Standing& member) { return absl::c_linear_search(member.voters(), member.member_id()); }
 
+bool IsOnlyVoter(const Standing& member) {
+  return member.voters_size() == 1 && member.voters(0) == member.member_id() && member.outgoing_voters().empty();
+}
+
 bool IsOlderVersion(const Standing& member) { return member.cluster_id() != 0 && member.directory_id() == 0; }
 
 bool HidesLog(const Standing& member) { return IsOlderVersion(member) && member.last_index() == 0 && HasState(member); }
@@ -322,6 +326,13 @@ const Standing* Fellows::LongestOfFork() const {
     return MayHaveForked(each->ancestry(), longest->ancestry());
   };
   return is_other_side(&own_) || std::ranges::any_of(usable, is_other_side) ? longest : nullptr;
+}
+
+const Standing* Fellows::RestoredBeyond(uint64_t index) const {
+  // A new directory has only the first entry.
+  return Newest([index](const Standing& member) {
+    return AwaitsAdmission(member) && HasState(member) && member.applied_index() > std::max<uint64_t>(index, 1);
+  });
 }
 
 const Standing* Fellows::Unsettled() const {

@@ -49,6 +49,7 @@ bool HasState(const joining::Standing& member);
 // Returns true if the member's data allows it to vote. IsVoter() says whether its membership does.
 bool CanVote(const joining::Standing& member);
 bool IsVoter(const joining::Standing& member);
+bool IsOnlyVoter(const joining::Standing& member);
 bool CanAcceptLoss(const joining::Standing& member);
 // Returns true if the operator can make the cluster go on from this member's data.
 bool HasToken(const joining::Standing& member);
@@ -102,6 +103,8 @@ class Fellows {
   const joining::Standing* ProofOfGoingBack() const;
   // If the logs of the answering members have forked, returns the member with the most entries. Otherwise returns null.
   const joining::Standing* LongestOfFork() const;
+  // Returns a freshly restored member whose backup reaches beyond the entry `index`, or null.
+  const joining::Standing* RestoredBeyond(uint64_t index) const;
   // Returns a member that cannot be weighed yet, or null. It cannot read its files, hides its log, or copies a state.
   const joining::Standing* Unsettled() const;
 

@@ -160,12 +160,8 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   }
   const joining::Standing& archivist = *std::ranges::max(fellows.Archivists(), {}, &joining::Standing::archived_index);
   const joining::Standing* const best = fellows.Newest(HasToken);
-  const joining::Standing* const restored =
-      fellows.Newest([](const auto& each) { return AwaitsAdmission(each) && HasState(each); });
-  // A new directory has only the first entry.
-  if (restored != nullptr &&
-      restored->applied_index() >
-          std::max<uint64_t>({1, archivist.archived_index(), best != nullptr ? best->last_index() : 0})) {
+  const uint64_t held = std::max<uint64_t>(archivist.archived_index(), best != nullptr ? best->last_index() : 0);
+  if (const joining::Standing* const restored = fellows.RestoredBeyond(held); restored != nullptr) {
     way->step = WayOut::Step::kRestore;
     return absl::StrAppend(&way->advice, "stop the members with former data and restore them like ", restored->name(),
                            ", whose backup reaches further ", kRestoreSection, ". ",

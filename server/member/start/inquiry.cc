@@ -98,7 +98,8 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
                       .accept_data_loss = UnlessExpired(config_.accept_data_loss, absl::Now()),
                       .cluster_id = ids.cluster_id,
                       .member_id = ids.self.value_or(0),
-                      .forms_empty = forms_empty_};
+                      .forms_empty = forms_empty_,
+                      .names_peers = !config_.join.empty() || config_.initial_cluster.size() > 1};
   StartFlags& flags = situation->flags;
   for (std::string* const token : {&flags.recover, &flags.accept_data_loss}) {
     if (const uint64_t index = TakePromisedIndex(token); *token == situation->own.loss_token())

@@ -246,6 +246,14 @@ class Lobby {
     const bool loses_entries = decision.accepts_loss && situation.own.log() != joining::Standing::SOUND;
     const bool goes_back = decision.unasked_rollback.has_value();
     if (goes_back) gone_back_ = "the members have started on older copies of their data directories";
+    const Fellows fellows(situation.own, survey);
+    const uint64_t archived =
+        std::ranges::max(fellows.Archivists(), {}, &joining::Standing::archived_index)->archived_index();
+    if (decision.step == kRecover && archived > situation.own.last_index()) {
+      gone_back_ = absl::StrCat("the recovery has kept entry ", situation.own.last_index(),
+                                ", but the archive reaches entry ", archived);
+      KEEL_LOG_WARN(gone_back_);
+    }
     if ((decision.step == kRecover || loses_entries || goes_back) && !config_.drill) {
       KEEL_RETURN_IF_ERROR(data_.join_file().Update([&](joining::Record& record) {
         const uint64_t shared_id = decision.unasked_rollback.value_or(0);
@@ -261,7 +269,6 @@ class Lobby {
     }
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Open(decision));
     member.ancestry = std::make_shared<LiveAncestry>(data_.join_file().record().ancestry());
-    const Fellows fellows(situation.own, survey);
     for (const joining::Standing* const fellow :
          decision.drops_fork && !fellows.forked().empty() ? fellows.forked() : fellows.all()) {
       if (!member.store->bootstrapped()) AddPeersOf(*fellow, member.identity.member_id, &member.peers);

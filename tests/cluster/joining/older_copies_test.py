@@ -636,6 +636,7 @@ class ArchiveBranchTest(OutageCase):
         kill(a, b)
         c.set("--force-new-cluster")
         self.launch(c)
+        self.advice("gone back .*but the archive reaches", c)
         self.archive("b", 1, c)
         self.assertEqual(self.branches(), [["a", "x"], ["a", "b"]])
 

@@ -108,26 +108,6 @@ class WithLogTest(OutageCase):
         self.assertIn("a member that the backup knows", restore(a, "snapshot", "restore", "older", log=a.name))
         self.assertIn("restored 2 keys", restore(a, "snapshot", "restore", "backup", log=a.name))
 
-    def test_a_majority_with_less_data_waits_for_the_restored_member(self):
-        (source,) = self.launch(*self.static(1))
-        self.put(source, "early")
-        source.do("snapshot", "save", "backup")
-        self.put(source)
-        source.stop()
-        a, *others = self.static(3)
-        restore(a, "snapshot", "restore", "backup", log=source.name)
-        a.launch()
-        self.says(a, "a founding needs")
-        for revision, log in (1, ""), (2, source.name):
-            for member in others:
-                member.launch()
-            self.advice(f"restored to revision 3, but this one has only revision {revision}", *others)
-            kill(*others)
-            for member in others:
-                shutil.rmtree(member.settings["data-dir"])
-                restore(member, "snapshot", "restore", "backup", log=log)
-        self.assertTrue(all(map(self.has, (*self.launch(*others), a))))
-
     def test_a_moved_log_and_a_backup_of_another_side_are_named(self):
         a, b, c = self.launch(*self.static(3, "--wal-dir={name}.wal"))
         self.put(c, "early")

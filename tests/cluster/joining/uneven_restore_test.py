@@ -1,0 +1,73 @@
+"""A restore that differs among the members passes over no write that one of them holds (docs/operations.md)."""
+
+import shutil
+
+from harness import KEELCTL, must
+from members import lose
+from outage_test import QUICK, OutageCase, kill, set_aside
+from with_log_test import founding_flags
+
+
+def restore(member, backup, *flags, alone=False):
+    shutil.rmtree(member.name, ignore_errors=True)
+    founding = [flag for flag in founding_flags(member) if not (alone and flag.startswith("--initial-cluster="))]
+    if alone:
+        founding.append(f"--initial-cluster={member.settings['name']}={member.peer_url}")
+    must(KEELCTL, "snapshot", "restore", backup, f"--data-dir={member.name}", *founding, *(flags or ["--advance-revision"]))
+    member.launch()
+
+
+class UnevenRestoreTest(OutageCase):
+    def back_up(self, member):
+        self.put(member, "early")
+        member.do("snapshot", "save", "older")
+        for _ in range(10):
+            self.put(member)
+        member.do("snapshot", "save", "newer")
+
+    def test_a_majority_with_less_data_waits_for_the_restored_member(self):
+        self.back_up(*self.launch(*self.static(1)))
+        a, *others = self.static(3)
+        restore(a, "newer")
+        self.says(a, "a founding needs")
+        for member in others:
+            member.launch()
+        for revision, source in (1, ("older", "--bump-revision=1000", "--mark-compacted")), (1002, ("newer",)):
+            self.advice(rf"but this one is at entry \d+ \(revision {revision}\)", *others)
+            kill(*others)
+            for member in others:
+                restore(member, *source)
+        self.assertTrue(all(map(self.has, (a, *others))))
+
+    def test_a_late_member_keeps_its_newer_backup(self):
+        self.back_up(*self.launch(*self.static(1)))
+        a, *others = self.static(3)
+        for member in others:
+            restore(member, "older")
+        self.ready(*others)
+        restore(a, "newer")
+        self.says(a, "choose the side to keep")
+        self.assertEqual(set_aside(), [])
+
+    def test_a_forced_start_yields_to_a_newer_backup(self):
+        a, b, c = self.launch(*self.static(3))
+        c.stop()
+        self.back_up(a)
+        kill(a, b)
+        restore(a, "newer")
+        self.says(a, "a founding needs")
+        c.set("--force-new-cluster")
+        self.refuses(c, "has been restored from a backup with later writes")
+
+    def test_members_that_are_restored_alone_wait_for_those_with_data(self):
+        for a, b, c in self.members(3, *QUICK), self.static(3):
+            self.back_up(self.launch(a, b, c)[0])
+            lose(a, b)
+            for member in a, b:
+                restore(member, "older", alone=True)
+                self.says(member, "has been restored alone")
+            kill(c)
+            self.advice(f"the one at {b.peer_url} has data too", a)
+            kill(b)
+            self.assertTrue(self.has(a, "early"))
+            kill(a)
