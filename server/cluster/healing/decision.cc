@@ -228,15 +228,31 @@ class StartRules {
                     "(docs/outage.md), or give this member an empty directory"};
   }
 
+  // A single voter would otherwise take that cluster's clients in its next outage. A volume that has only been at the
+  // wrong host serves again at home.
+  Verdict StoppedForForeign() const {
+    if (now_.record.stopped_at().empty() || now_.record.stopped_at() != flags_.place || !IsOnlyVoter(own_))
+      return std::nullopt;
+    const std::string token = LossToken(absl::StrCat("foreign/", now_.record.started_at()));
+    if (Accepts(token)) return std::nullopt;
+    return Decision{
+        kWait,
+        absl::StrCat(
+            "another cluster has served behind --join, and is away now; to keep that one, start its members and give ",
+            own_.name(), " an empty directory. To go on without its writes, restart ", own_.name(),
+            " with --recover=", token)};
+  }
   Verdict Foreign() const {
     uint64_t foreign = ForeignCluster(own_, survey_);
     // A member that has stopped for that cluster does not serve again during its next election.
     for (const Standing& other : survey_.answers) {
-      if (foreign == 0 && fellows_.all().size() == 1 && other.cluster_id() != own_.cluster_id() &&
+      if (foreign == 0 && now_.record.stopped_at() == flags_.place && fellows_.all().size() == 1 &&
+          other.cluster_id() != own_.cluster_id() &&
           absl::c_find_first_of(other.peer_urls(), now_.record.stopped_for()) != other.peer_urls().end())
         foreign = other.cluster_id();
     }
-    if (!flags_.joins || foreign == 0) return std::nullopt;
+    if (!flags_.joins) return std::nullopt;
+    if (foreign == 0) return StoppedForForeign();
     return Decision{
         kWait, absl::StrFormat("the data directory belongs to cluster %x, but --join leads only to cluster "
                                "%x; mount this member's own volume or an empty one, or correct --join. If the others "
@@ -619,6 +635,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_witness();
   record->clear_has_yielded();
   record->clear_stopped_for();
+  record->clear_stopped_at();
   *record->mutable_ancestry() = now.own.ancestry();
   CutAncestry(decision.drops_fork ? 0 : now.own.last_index(), record->mutable_ancestry());
   if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);
@@ -652,7 +669,9 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (decision.is_superseded) record->set_is_superseded(true);
   if (decision.witness.has_value()) record->set_witness(*decision.witness);
   if (decision.yields) record->set_has_yielded(true);
-  if (decision.step == kWait && !own.waits() && ForeignCluster(own, survey) != 0) {
+  if (decision.step == kWait && situation.flags.joins && HasState(own) && ForeignCluster(own, survey) != 0) {
+    record->set_stopped_at(situation.flags.place);
+    record->clear_stopped_for();
     for (const Standing& other : survey.answers) record->mutable_stopped_for()->MergeFrom(other.peer_urls());
   }
   // An overruled flag must not fire later either.

@@ -32,6 +32,7 @@ struct StartFlags {
   bool forms_empty = false;  // --form-empty
   bool holds_force = false;  // It is this start that has noted --force-new-cluster as used.
   bool names_peers = false;  // The member has --join, or others in --initial-cluster.
+  std::string place = {};    // With --join, its value and the own peer URL.
 };
 
 struct Situation {

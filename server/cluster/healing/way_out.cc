@@ -317,7 +317,8 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
   });
   const bool is_being_founded = AwaitsAdmission(own) && HasState(own);
   if (own.cluster_id() == 0 || own.has_leader() || is_overtaken || is_being_founded) return std::nullopt;
-  if (own.waits() && ForeignCluster(own, survey) != 0) return std::nullopt;
+  // The reason of such a wait has its own advice.
+  if (own.waits() && (ForeignCluster(own, survey) != 0 || (IsOnlyVoter(own) && CanVote(own)))) return std::nullopt;
 
   // All members must name the same step, so after a fork they all judge from the longer side.
   const joining::Standing* const longest = Fellows(own, survey).LongestOfFork();

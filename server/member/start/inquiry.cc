@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/time/clock.h"
 #include "server/cluster/healing/token_expiry.h"
@@ -101,6 +102,7 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
                       .forms_empty = forms_empty_,
                       .names_peers = !config_.join.empty() || config_.initial_cluster.size() > 1};
   StartFlags& flags = situation->flags;
+  if (flags.joins) flags.place = absl::StrCat(absl::StrJoin(config_.join, ","), " ", situation->own.peer_urls(0));
   for (std::string* const token : {&flags.recover, &flags.accept_data_loss}) {
     if (const uint64_t index = TakePromisedIndex(token); *token == situation->own.loss_token())
       flags.promised_index = index;

@@ -212,7 +212,12 @@ class FirstMemberTest(OutageCase):
         self.advice("--join leads only to cluster", a)
         kill(b)
         self.advice("the quorum is lost", c)
+        kill(c)
+        self.advice("is away now", a)
         self.assertEqual(a.log()[a.log_start:].count("ready to serve"), 1)
+        restart(a)
+        restart(a, self.advice(r"is away now.*(--recover=\S+)", a)[1])
+        self.ready(a)
 
     def test_it_waits_for_an_added_member_unless_that_is_wiped_too(self):
         (a,), (b,) = self.launch(*self.static(1)), self.static(1)
