@@ -125,21 +125,25 @@ absl::Status FoundData::Look() {
   // A sound state stays open, because opening it may take long, and a peer may be copying it.
   if (found_.own.state() != Standing::SOUND || MountsOf(config_.data_dir) != mounts_) Close();
   found_ = {.has_had_data = found_.has_had_data};
+  const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
+  absl::Status looked = LookAtFiles(note);
+  if (!looked.ok() && found_.own.cluster_id() == 0 && storage::DataDir::HasIdentity(config_.data_dir).value_or(true))
+    TakeIdsOf(note, &found_.own);
+  return looked;
+}
+
+absl::Status FoundData::LookAtFiles(const std::optional<VolumeNote>& note) {
   KEEL_RETURN_IF_ERROR(storage::DataDir::HasIdentity(config_.data_dir).status());
   KEEL_RETURN_IF_ERROR(join_file_->Read());
   KEEL_RETURN_IF_ERROR(RestoreIdentity());
   KEEL_ASSIGN_OR_RETURN(const bool has_identity, storage::DataDir::HasIdentity(config_.data_dir));
   const bool has_vanished = found_.has_had_data && !join_file_->record().has_left() && !join_file_->record().leaves();
-  const std::optional<VolumeNote> note = config_.drill ? std::nullopt : ReadVolumeNote(config_);
   if (!has_identity && (AwaitsVolume(note) || has_vanished)) return absl::OkStatus();
   if (!has_identity && config_.join.empty()) {
     found_.former_peers = FormerPeers(config_);
     return CheckIsEmpty(config_);
   }
-  if (absl::Status opened = OpenDir(); !opened.ok()) {
-    if (has_identity) TakeIdsOf(note, &found_.own);
-    return opened;
-  }
+  KEEL_RETURN_IF_ERROR(OpenDir());
   if (!join_file_->record().aside_name().empty() && !config_.join.empty()) {
     KEEL_RETURN_IF_ERROR(join_file_->SetDataAside(/*is_blank=*/false));
     Close();

@@ -185,6 +185,19 @@ class PassingFaultTest(OutageCase):
             self.launch(a)
             self.assertEqual(a.call("kv/range", key=b64("kept"))["header"]["revision"], "2")
 
+    def test_the_advice_waits_for_a_member_that_cannot_read_who_it_is(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b)
+        os.rename(f"{a.name}/JOIN", "JOIN")
+        os.symlink("JOIN", f"{a.name}/JOIN")
+        a.launch()
+        self.advice(f"mend the cause that is named in the log of {a.name}", c)
+        kill(a)
+        a.launch(env={"CACHE_DIRECTORY": os.path.abspath("no notes")})
+        self.advice("cannot use its files, and may hold later writes", a, c)
+        os.rename("JOIN", f"{a.name}/JOIN")
+        self.ready(a, c)
+
     def test_every_low_limit_on_descriptors_is_named(self):
         (a,) = self.static(1)
         limit = 8

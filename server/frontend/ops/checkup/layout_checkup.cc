@@ -7,6 +7,7 @@
 #include <string>
 #include <tuple>
 #include <utility>
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
@@ -93,11 +94,13 @@ std::vector<Finding> ExamineRecovery(const ClusterFacts& facts) {
   };
   MetricsPage::Labels best;
   std::set<std::string> alive;
+  std::string unweighed;  // A member that cannot even read its ids does not answer its peers.
   for (const auto* const list : {&facts.members, &facts.other_endpoints}) {
     for (const MemberFacts& member : *list) {
       // A member that is merely cut off must not talk the operator into a recovery.
       if (member.metrics.ok() && member.metrics->Sum("etcd_server_has_leader") > 0) return {};
       MetricsPage::Labels advice = InfoOf(member, "keel_recovery_info");
+      if (advice.empty() && absl::StrContains(WhyWaiting(member), "cannot use its files")) unweighed = Named(member);
       alive.merge(heard_by(advice));
       if (rank(advice) > rank(best)) best = advice;
     }
@@ -106,6 +109,12 @@ std::vector<Finding> ExamineRecovery(const ClusterFacts& facts) {
     return {{Severity::kProblem, "recovery",
              absl::StrCat(absl::StrJoin(alive, ", "), " are up, but none of them reaches all the others"),
              "mend the network or the certificates between their peer URLs, which loses nothing"}};
+  }
+  if (!unweighed.empty() && !best["token"].empty()) {
+    return {
+        {Severity::kProblem, "recovery",
+         absl::StrCat("the quorum is lost; ", unweighed, " cannot use its files, and may hold later writes"),
+         "mend the cause that is named in its log, which loses nothing. If that is impossible, stop it and ask again"}};
   }
   if (!best["advice"].empty()) return {{Severity::kProblem, "recovery", best["finding"], best["advice"]}};
   if (best["token"].empty()) return {};
@@ -151,9 +160,10 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
   }
   for (const MemberFacts& member : facts.members) {
     if (!member.metrics.ok() || member.metrics->Sum("keel_former_data_directories") == 0) continue;
-    findings.push_back(
-        {Severity::kWarning, "former data", absl::StrCat(Named(member), " has joined anew, and keeps its former data"),
-         "remove what is named former-* in its data directory, log/ and state/ when you no longer need it"});
+    findings.push_back({Severity::kWarning, "former data",
+                        absl::StrCat(Named(member), " has joined anew, and keeps its former data"),
+                        "remove what is named former-* in its data directory, log/ and state/ when you no longer need "
+                        "it; after a recovery it may be the last copy of the lost writes"});
   }
   return findings;
 }
