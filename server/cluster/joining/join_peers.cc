@@ -157,7 +157,7 @@ void JoinPeers::Rest() {
 
 JoinPeers::Results JoinPeers::Call(const std::set<std::string>& urls, const joining::Request& request) {
   if (urls.empty()) return {};
-  if (io_ == nullptr) io_ = std::make_unique<ClientIo>("joining-io");
+  if (io_ == nullptr || !io_->status().ok()) io_ = std::make_unique<ClientIo>("joining-io");
   const bool joins = request.kind() == joining::Request::JOIN;
   const absl::Time deadline = Clock::Real().Now() + timeout_ * (joins ? kTimeoutsForJoin : 1);
   // With --join the host is not checked, because a name stands for many members. The authority vouches for each.
@@ -171,8 +171,8 @@ JoinPeers::Results JoinPeers::Call(const std::set<std::string>& urls, const join
       pending.DecrementCount();
     };
     const absl::StatusOr<Url> url = ParseUrl(text);
-    if (!url.ok()) {
-      done(url.status());
+    if (!url.ok() || !io_->status().ok()) {
+      done(url.ok() ? io_->status() : url.status());
       continue;
     }
     std::unique_ptr<RpcChannel>& channel = channels_[text];

@@ -75,6 +75,7 @@ absl::StatusOr<Response> AskOnce(const Url& url, const std::shared_ptr<TlsSource
                                  const Request& request, absl::Duration timeout) {
   constexpr size_t kAnswerBytesMax = 4U << 20;
   ClientIo io("peer-ask");
+  if (!io.status().ok()) return io.status();
   const ClientConnection::Options options{.message_bytes_max = kAnswerBytesMax, .dial = {.tls = tls}};
   RpcChannel channel(&io, {url}, options.WithTimeoutsOfAtLeast(timeout));
   PeerCalls calls;

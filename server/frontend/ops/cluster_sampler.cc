@@ -108,7 +108,8 @@ RpcChannel* ClusterSampler::ChannelTo(const storage::MemberRecord& peer) {
     std::vector<Url> urls = UsableUrls(peer.peer_urls);
     if (urls.empty()) return nullptr;
     const ClientConnection::Options options = {.message_bytes_max = kSampleBytesMax, .dial = {.tls = tls_}};
-    if (io_ == nullptr) io_ = std::make_unique<ClientIo>("console-io");
+    if (io_ == nullptr || !io_->status().ok()) io_ = std::make_unique<ClientIo>("console-io");
+    if (!io_->status().ok()) return nullptr;
     known = {.urls = peer.peer_urls,
              .channel = std::make_unique<RpcChannel>(io_.get(), std::move(urls),
                                                      options.WithTimeoutsOfAtLeast(member_.limits.election_timeout))};

@@ -433,6 +433,8 @@ class Lobby {
     if (port_ != nullptr || config_.drill ||
         (tls.server == nullptr && std::ranges::any_of(config_.listen_peer_urls, &Url::is_tls)))
       return absl::OkStatus();
+    io_ = std::make_unique<ClientIo>("lobby-io");
+    KEEL_RETURN_IF_ERROR(io_->status());
     inquiry_.peers().AddTo(&methods_, [this](const joining::Request& request, absl::Time,
                                              const PeerAnswer<joining::Standing>& answer) { answer(Answer(request)); });
     inquiry_.peers().NoteRaftCallers(&methods_);
@@ -443,7 +445,6 @@ class Lobby {
         [this](const founding::Request& request, absl::Time, const PeerAnswer<founding::Response>& answer) {
           answer(AnswerFounder(request));
         });
-    io_ = std::make_unique<ClientIo>("lobby-io");
     port_ = std::make_unique<PeerPort>(
         io_.get(), PeerPort::Options{.tls = tls.server, .checks_addresses = tls.checks_addresses}, &methods_);
     KEEL_RETURN_IF_ERROR(port_->Bind(config_.listen_peer_urls));

@@ -4,6 +4,7 @@
 #include <boost/asio/io_context.hpp>
 #include <thread>
 
+#include "absl/status/status.h"
 #include "server/transport/net/detached_tasks.h"
 
 namespace keel::server {
@@ -18,6 +19,8 @@ class ClientIo {
   ClientIo(const ClientIo&) = delete;
   ClientIo& operator=(const ClientIo&) = delete;
 
+  // Fails if the process had no descriptors for the context. A socket or a timer on it would then throw.
+  const absl::Status& status() const { return status_; }
   boost::asio::io_context& context() { return context_; }
   // Runs DNS lookups, which post their results to context().
   DetachedTasks& lookups() { return lookups_; }
@@ -27,6 +30,7 @@ class ClientIo {
 
  private:
   boost::asio::io_context context_{1};
+  const absl::Status status_;
   DetachedTasks lookups_;
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_;
   std::thread thread_;

@@ -4,6 +4,7 @@ import glob
 import os
 import pathlib
 import re
+import resource
 import shutil
 import signal
 import time
@@ -197,6 +198,16 @@ class PassingFaultTest(OutageCase):
         self.advice("cannot use its files, and may hold later writes", a, c)
         os.rename("JOIN", f"{a.name}/JOIN")
         self.ready(a, c)
+
+    def test_a_running_member_outlasts_a_lack_of_descriptors(self):
+        a, b, c = self.launch(*self.static(3))
+        limits = resource.prlimit(a.process.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(a.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        kill(b, c)
+        self.wait(lambda: "the quorum is lost" in a.log() or a.process.poll() is not None)
+        self.assertIsNone(a.process.poll(), a.log())
+        resource.prlimit(a.process.pid, resource.RLIMIT_NOFILE, limits)
+        self.put(*self.launch(b))
 
     def test_every_low_limit_on_descriptors_is_named(self):
         (a,) = self.static(1)
