@@ -156,6 +156,10 @@ void FillZeros(Config* config) {
   if (config->snapshot_count == 0) config->snapshot_count = usual.snapshot_count;
   if (config->snapshot_catchup_entries == 0) config->snapshot_catchup_entries = usual.snapshot_catchup_entries;
   if (config->compaction_batch_limit == 0) config->compaction_batch_limit = usual.compaction_batch_limit;
+  // A number without a unit in a settings file means nanoseconds, in which no client can answer a ping.
+  for (const auto time : {&Config::grpc_keepalive_interval, &Config::grpc_keepalive_timeout}) {
+    if (config->*time >= absl::ZeroDuration() && config->*time < absl::Milliseconds(1)) config->*time = usual.*time;
+  }
   absl::Duration& progress = config->watch_progress_notify_interval;
   progress = progress <= absl::ZeroDuration() ? usual.watch_progress_notify_interval
                                               : std::max(progress, kShortestProgressInterval);

@@ -151,8 +151,12 @@ TEST(ConfigTest, ZeroIsTheDefaultWhereNothingElseMakesSense) {
   config.snapshot_catchup_entries = 0;
   config.compaction_batch_limit = 0;
   config.max_concurrent_streams = 0;
+  config.grpc_keepalive_interval = absl::ZeroDuration();
+  config.grpc_keepalive_timeout = absl::Nanoseconds(20);
   EXPECT_TRUE(config.Validate().ok());
   const Config usual;
+  EXPECT_EQ(config.grpc_keepalive_interval, usual.grpc_keepalive_interval);
+  EXPECT_EQ(config.grpc_keepalive_timeout, usual.grpc_keepalive_timeout);
   EXPECT_EQ(config.watch_progress_notify_interval, usual.watch_progress_notify_interval);
   EXPECT_EQ(config.snapshot_count, usual.snapshot_count);
   EXPECT_EQ(config.snapshot_catchup_entries, usual.snapshot_catchup_entries);
