@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "server/cluster/healing/token_expiry.h"
 #include "server/cluster/healing/way_out.h"
@@ -115,6 +116,11 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
   std::set<std::string> urls;
   if (!HasState(own))
     urls.insert(situation.record.former_peer_urls().begin(), situation.record.former_peer_urls().end());
+  if (!situation.former_peers.empty()) {
+    std::set<std::string> noted =
+        absl::StrSplit(ReadVolumeNote(config_).value_or(VolumeNote()).peer_urls, ',', absl::SkipEmpty());
+    urls.merge(noted);
+  }
   // The member may have known these only as callers. A new process may have other flags, and does not ask them.
   if (config_.has_run) urls.insert(situation.record.stopped_for().begin(), situation.record.stopped_for().end());
   for (const auto& member : own.members()) urls.insert(member.peer_urls().begin(), member.peer_urls().end());

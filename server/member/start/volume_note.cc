@@ -29,7 +29,7 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
        << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " " << note.flags_id << " "
        << note.consent << " " << note.backup_id << " " << note.rollback_revision << " "
-       << std::quoted(AbsoluteDir(config.data_dir)) << "\n";
+       << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls) << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -53,8 +53,12 @@ void DescribeProgress(const storage::StateStore& store, VolumeNote* note) {
   note->rollback_revision = layout.rollback().revision();
   if (layout.has_rollback()) note->restored_revision = store.current_revision().value();
   note->members.clear();
+  note->peer_urls.clear();
   for (const storage::MemberRecord& member : store.members()) {
-    if (!member.name.empty() && member.id != note->member_id) note->members[member.name] = member.directory.id;
+    if (member.name.empty() || member.id == note->member_id) continue;
+    note->members[member.name] = member.directory.id;
+    for (const std::string& url : member.peer_urls)
+      absl::StrAppend(&note->peer_urls, note->peer_urls.empty() ? "" : ",", url);
   }
 }
 
@@ -69,7 +73,7 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
       note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied >>
       note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >> note.rollback_revision >>
-      std::quoted(note.data_dir);
+      std::quoted(note.data_dir) >> std::quoted(note.peer_urls);
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;

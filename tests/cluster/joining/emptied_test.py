@@ -243,6 +243,9 @@ class FirstMemberTest(OutageCase):
             self.launch(new)
         a.stop()
         self.wait(lambda: members[1].ctl("member", "remove", a.name).returncode == 0)
+        for member in members[1:]:  # After a restart they no longer call it.
+            member.stop()
+        self.launch(*members[1:])
         lose(a)
         a.set(f"--initial-cluster={flags}")
         self.refuses(a, "permanently removed")
