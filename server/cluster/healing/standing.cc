@@ -10,6 +10,7 @@
 #include "raft/quorum.h"
 #include "server/cluster/joining/layout.h"
 #include "server/cluster/peer/ancestry.h"
+#include "server/cluster/versions/cluster_version.h"
 
 namespace keel::server {
 
@@ -40,6 +41,7 @@ void DescribeState(const StateSummary& state, Standing* standing) {
     listed->set_name(record.name);
     listed->set_directory_id(record.directory.id);
     listed->set_is_observer(record.observer);
+    listed->set_ignores_rollbacks(IgnoresRollbacks(record));
     listed->mutable_peer_urls()->Add(record.peer_urls.begin(), record.peer_urls.end());
   }
 }

@@ -99,6 +99,19 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   return loss;
 }
 
+// A recovery removes such a member, but an accepted loss keeps it.
+std::string RiskOfOlderMember(const Fellows& fellows) {
+  const joining::Standing& lister = *std::ranges::max(fellows.all(), {}, &joining::Standing::applied_index);
+  for (const joining::Standing::Member& listed : lister.members()) {
+    if (!listed.ignores_rollbacks() ||
+        std::ranges::count(fellows.all(), listed.id(), &joining::Standing::member_id) > 0)
+      continue;
+    return absl::StrCat(". Revisions may also repeat, because ", listed.name(),
+                        " has run an older version; stop the clients that hold locks or watches first");
+  }
+  return "";
+}
+
 // Damaged voters get their votes back one at a time, the newest first. The majority is then no larger than it must be,
 // so only a log as new as that of `best` can win.
 void ChooseMember(const joining::Standing& best, const Fellows& fellows, WayOut* way) {
@@ -138,7 +151,10 @@ const joining::Standing* MemberToMend(const Fellows& fellows) {
 }
 
 std::string HowToSettle(const joining::Standing& member) {
-  if (IsOlderVersion(member)) return absl::StrCat("restart ", member.name(), " with the newer version");
+  if (IsOlderVersion(member))
+    return absl::StrCat(
+        "restart ", member.name(), " with the newer version",
+        CanVote(member) ? "" : " and its former log (docs/upgrades.md, \"An outage during the upgrade\")");
   if (!member.directory_of().empty())
     return absl::StrCat("start ", member.name(), " on its own directory, or with --name=", member.directory_of(),
                         " if this is that member's latest one");
@@ -179,7 +195,8 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
           });
       return absl::StrAppend(&way->advice, CommandOf(*way, token_file),
                              suffices ? ". " : ", and ask for the next step. ",
-                             LossAfter(best->last_index(), fellows, absent));
+                             LossAfter(best->last_index(), fellows, absent),
+                             way->step == WayOut::Step::kAcceptLoss ? RiskOfOlderMember(fellows) : "");
     }
   } else {
     absl::StrAppend(&way->finding, "; no member that answers has a state to go on with");

@@ -87,6 +87,13 @@ absl::Status CheckFeature(std::span<const MemberVersion> members, const Versione
   return absl::OkStatus();
 }
 
+// A member that has never started does not count, because a restored majority must serve without it.
+bool IgnoresRollbacks(const storage::MemberRecord& member) {
+  const storage::VersionRecord& version = member.version;
+  return (version.running < kRollbacks.since && !member.name.empty()) ||
+         (version.downgrade_target != 0 && version.downgrade_target < kRollbacks.since);
+}
+
 absl::Status CheckDowngrade(std::span<const MemberVersion> members, uint32_t target) {
   if (RecordedTarget(members) != 0) {
     return errors::kDowngradeInProgress();

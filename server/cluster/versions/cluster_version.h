@@ -34,6 +34,10 @@ inline constexpr VersionedFeature kMigrations = {.name = "migrations from etcd",
 inline constexpr VersionedFeature kStaticTokens = {.name = "static tokens", .since = 3};
 inline constexpr VersionedFeature kOtherProtocols = {.name = "writes through other protocols than etcd's", .since = 3};
 inline constexpr VersionedFeature kPrefixCompaction = {.name = "compactions of a layer's history", .since = 4};
+inline constexpr VersionedFeature kRollbacks = {.name = "the end of sessions after a restore", .since = 4};
+
+// Returns true if the member keeps its cluster from kRollbacks.
+bool IgnoresRollbacks(const storage::MemberRecord& member);
 
 // The known facts about one member's version.
 struct MemberVersion {

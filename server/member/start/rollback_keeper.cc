@@ -50,13 +50,6 @@ absl::Duration DefaultGrace(const storage::StateStore& state, const absl::Status
   return std::clamp(longest, kDefaultGraceMin, kDefaultGraceMax);
 }
 
-// A member that has never started does not count, because a restored majority must serve without it.
-bool IgnoresRollbacks(const storage::MemberRecord& member) {
-  const storage::VersionRecord& version = member.version;
-  return (version.running < kRollbacks.since && !member.name.empty()) ||
-         (version.downgrade_target != 0 && version.downgrade_target < kRollbacks.since);
-}
-
 }  // namespace
 
 RollbackKeeper::RollbackKeeper(std::optional<absl::Duration> grace, JoinFile* file)
@@ -120,6 +113,11 @@ bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
   const auto own = std::ranges::find(members, member_->member_id, &storage::MemberRecord::id);
   if (own == members.end() || own->directory.starts < starts_) return false;  // Its version is not recorded yet.
   if (const auto older = std::ranges::find_if(members, IgnoresRollbacks); older != members.end()) {
+    // With --join, an empty member may be about to replace it.
+    const absl::Time now = member_->clock->Now();
+    held_back_at_ = std::min(held_back_at_, now);
+    if (owed.id() != 0 && now < held_back_at_ + kTimeoutsToExpectRollback / 2 * member_->limits.election_timeout)
+      return false;
     KEEL_LOG_WARN(
         "an older version keeps the cluster from ending its sessions and advancing its revision; restart "
         "the clients that hold locks or watches",

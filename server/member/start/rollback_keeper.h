@@ -44,6 +44,7 @@ class RollbackKeeper {
   std::optional<absl::Duration> proposed_grace_ = grace_;
   std::weak_ptr<bool> proposal_;  // It expires when the last proposal has been answered.
   uint64_t timed_index_ = 0;
+  absl::Time held_back_at_ = absl::InfiniteFuture();  // An older member has kept the rollback back since then.
   absl::Time grace_end_;
 
   absl::Mutex mu_;

@@ -7,8 +7,6 @@
 
 namespace keel::server {
 
-inline constexpr VersionedFeature kRollbacks = {.name = "the end of sessions after a restore", .since = 4};
-
 bool IsRollback(const command::Command& command);
 
 // REQUIRES: IsRollback(command).

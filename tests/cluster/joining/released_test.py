@@ -1,45 +1,51 @@
 """An outage loses no more because members or logs are those of version 0.3 (docs/outage.md)."""
 
+import re
 import shutil
 
-from harness import KEELD, released
+from harness import KEELD, SOURCE, b64, must, read, released
 from members import lose
 from outage_test import QUICK, OutageCase, kill, spoil_log
 from with_log_test import restore
 
 
 class ReleasedTest(OutageCase):
-    def mixed(self):
-        members = self.members(3, *QUICK)
-        members[2].program = released("keeld", "0.3")
-        return self.launch(*members)
-
-    def upgrade_as_advised(self, older, *others):
-        for member in older, *others:
-            member.launch()
-        self.advice("restart n11 with the newer version", older, *others)
-        kill(older)
-        older.program = KEELD
-        older.launch()
-
     def test_an_upgrade_lets_a_lagging_member_lend_its_state(self):
-        a, b, c = self.mixed()
+        a, b, c = self.members(3, *QUICK)
+        c.program = released("keeld", "0.3")
+        self.launch(a, b, c)
         c.stop()
         self.put(a)
         kill(a, b)
         shutil.rmtree(f"{a.name}/state")
-        self.upgrade_as_advised(c, a)
-        self.assertTrue(self.has(c))
+        a.launch()
+        c.launch()
+        self.advice("restart n11 with the newer version", c, a)
+        kill(c)
+        c.program = KEELD
+        self.assertTrue(self.has(*self.launch(c)))
 
-    def test_a_damaged_member_does_not_count_as_sound(self):
-        a, b, c = self.mixed()
-        for key in "SPOILT", "kept":
-            self.put(a, key)
-            self.assertTrue(self.has(c, key))
-        kill(a, b, c)
+    def test_a_damaged_member_keeps_its_intact_entries_and_revisions_grow(self):
+        a, b, c = members = self.members(3, *QUICK)
+        b.program = c.program = released("keeld", "0.3")
+        self.put(self.launch(*members)[0], "SPOILT")
+        a.stop()
+        self.put(c)
+        kill(c)
+        lose(b)
         spoil_log(c, b"SPOILT")
-        self.upgrade_as_advised(c, a)
-        self.advice("--accept-data-loss=", a, c)
+        a.launch()
+        c.launch()
+        self.advice("restart n11 with the newer version and its former log", a, c)
+        kill(c)
+        must("sh", "-c", re.search("cd DATA_DIR.*", read(SOURCE / "docs/upgrades.md"))[0].replace("DATA_DIR", c.name))
+        for member in b, c:
+            member.program = KEELD
+            member.launch()
+        c.set(self.advice(r"n11 has the newest log.*\n.*(--accept-data-loss=\S+).*Revisions may also repeat, because n10", a, c)[1])
+        kill(c)
+        self.assertTrue(self.has(*self.launch(c)))
+        self.assertGreater(int(c.call("kv/range", key=b64("kept"))["header"]["revision"]), 10**12)
 
     def test_a_forced_start_before_the_upgrade_has_spent_the_flag(self):
         a, b, c = members = self.static(3)
