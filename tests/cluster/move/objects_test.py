@@ -264,6 +264,7 @@ class Objects(LayerCase):
         consul(server, "agent/service/deregister/Orders", b"")
         web.terminate()
         web.wait(60)
+        eventually(lambda: not keys(server, "Orders/"))  # The key is marked as leaving for a second.
         for prefix in "/", "orders/", "web/":
             server.do("del", "--prefix", prefix)
             self.assertIn("skipped as part of", server.do("undo", prefix, f"--to-revision={moment}", "--drop-ended-leases", "-y"))
