@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "base/links.h"
 #include "base/processors.h"
 #include "base/status_macros.h"
@@ -18,6 +19,7 @@
 #include "server/member/joining/join_flags.h"
 #include "server/member/joining/opening.h"
 #include "server/member/joining/shorthands.h"
+#include "server/member/joining/waiting_log.h"
 #include "server/member/layer_list.h"
 #include "server/member/member_auth.h"
 #include "server/member/member_encryption.h"
@@ -141,6 +143,14 @@ absl::Status CheckFreeDescriptors() {
   return absl::ResourceExhaustedError(absl::StrCat(
       "Too many open files: the member needs ", needed, " more file descriptors, but ", opened.size(),
       " are left of its limit of ", sysconf(_SC_OPEN_MAX), "; raise the limit (ulimit -n, or LimitNOFILE)"));
+}
+
+void AwaitFreeDescriptors() {
+  WaitingLog log("the member is waiting");
+  for (absl::Status free = CheckFreeDescriptors(); !free.ok(); free = CheckFreeDescriptors()) {
+    log.Say(std::string(free.message()));
+    absl::SleepFor(absl::Milliseconds(500));
+  }
 }
 
 absl::Status CheckStart(Config config) {

@@ -12,5 +12,7 @@ absl::Status CheckStart(Config config);
 
 // Checks that the process has enough file descriptors left to start its threads and to accept clients.
 absl::Status CheckFreeDescriptors();
+// Blocks until that check passes, and logs why.
+void AwaitFreeDescriptors();
 
 }  // namespace keel::server

@@ -4,8 +4,10 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <iostream>
 #include <memory>
 #include <optional>
@@ -14,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/synchronization/mutex.h"
 #include "base/descriptor_limit.h"
 #include "base/log.h"
@@ -119,6 +122,11 @@ std::optional<Ending> RunMember(const server::Config& config, StopSignal* stop) 
       return stop->AskForRestart();
     }
     if (status == server::RestartRequest()) return stop->AskForRestart();
+    // A file that could not be opened leaves no doubt about what the disk holds.
+    if (absl::StrContains(status.message(), std::strerror(EMFILE))) {
+      KEEL_LOG_ERROR("this member stops serving", {{"reason", std::string(status.message())}});
+      return stop->AskForRestart();
+    }
     LogFatal(status);
     _exit(kExitFailure);  // Nothing may be written any more: what the disk holds is not known.
   });
@@ -184,6 +192,7 @@ int Run(CommandLine line) {
       drill.reset();
       return ending->signal != 0 ? EndBy(ending->signal) : ending->code;
     }
+    server::AwaitFreeDescriptors();
     KEEL_LOG_INFO("restarting the member within its process");
     line.config.has_run = true;
   }

@@ -1,6 +1,7 @@
 """Accidents that operators have lose no write, and stop no cluster for longer than they last (docs/outage.md)."""
 
 import glob
+import json
 import os
 import pathlib
 import re
@@ -208,6 +209,22 @@ class PassingFaultTest(OutageCase):
         self.assertIsNone(a.process.poll(), a.log())
         resource.prlimit(a.process.pid, resource.RLIMIT_NOFILE, limits)
         self.put(*self.launch(b))
+
+    def test_a_flush_without_descriptors_ends_no_member(self):
+        (a,) = self.launch(*self.static(1))
+        self.put(a)
+        connection = a.connect()
+        a.get("/livez", over=connection)
+        limits = resource.prlimit(a.process.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(a.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        with self.assertRaises(OSError):
+            for _ in range(1000):
+                connection.request("POST", "/v3/kv/put", json.dumps({"key": b64("large"), "value": b64(bytes(1 << 20))}))
+                connection.getresponse().read()
+        self.wait(lambda: "raise the limit" in a.log() or a.process.poll() is not None)
+        self.assertIsNone(a.process.poll(), a.log())
+        resource.prlimit(a.process.pid, resource.RLIMIT_NOFILE, limits)
+        self.assertTrue(self.has(a))
 
     def test_every_low_limit_on_descriptors_is_named(self):
         (a,) = self.static(1)
