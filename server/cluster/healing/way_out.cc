@@ -67,7 +67,8 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
                     " may have had more, also in an archive that no answering member sees");
   for (const joining::Standing* const member : fellows.all()) {
     if (member->log() != joining::Standing::SOUND && member->synced_index() == 0)
-      absl::StrAppend(&loss, "; the lost log of ", member->name(), " may have had more");
+      absl::StrAppend(&loss, "; the lost log of ", member->name(),
+                      " may have had more; if version 0.3 has set it aside, put it back first (docs/upgrades.md)");
   }
   if (reach(furthest) > index && absent.size() + furthest->unlisted_peers() > fellows.all().size()) {
     loss +=

@@ -55,6 +55,20 @@ void ExamineZones(const std::vector<const MemberFacts*>& voters, std::vector<Fin
   }
 }
 
+// A damaged leader hands over at once to a follower that has caught up, and can send no snapshot to the others.
+const MemberFacts* FindStuckLeader(const ClusterFacts& facts) {
+  const auto leader = std::ranges::find_if(facts.members, [](const MemberFacts& member) {
+    return member.metrics.ok() && member.metrics->Sum("keel_member_damaged") > 0 &&
+           member.metrics->Sum("etcd_server_is_leader") > 0;
+  });
+  if (leader == facts.members.end() || leader->metrics->Sum("etcd_network_snapshot_send_failures") == 0) return nullptr;
+  const auto applied = [](const MemberFacts& member) {
+    return member.metrics.ok() ? member.metrics->Sum("etcd_server_proposals_applied_total") : 0;
+  };
+  const auto is_current = [&](const MemberFacts& member) { return applied(member) >= applied(*leader); };
+  return std::ranges::count_if(facts.members, is_current) == 1 ? &*leader : nullptr;
+}
+
 }  // namespace
 
 std::string WhyWaiting(const MemberFacts& member) { return InfoOf(member, "keel_member_waiting_info")["reason"]; }
@@ -84,6 +98,12 @@ std::string RefusedMemberOf(const ClusterFacts& facts) {
 
 // Each member weighs all that it reaches (server/cluster/healing/way_out.h), so the one that reaches most knows best.
 std::vector<Finding> ExamineRecovery(const ClusterFacts& facts) {
+  if (const MemberFacts* const leader = FindStuckLeader(facts); leader != nullptr) {
+    return {{Severity::kProblem, "recovery",
+             absl::StrCat(Named(*leader), " leads with damaged data, and cannot bring a majority up to date"),
+             "bring back the absent members, which loses nothing. If that is impossible, copy its keys out while it "
+             "runs, since it may serve none after a restart; then restart it, and ask again (docs/outage.md, step 2)"}};
+  }
   const auto heard_by = [](MetricsPage::Labels& advice) -> std::set<std::string> {
     return absl::StrSplit(advice["heard"], ',', absl::SkipEmpty());
   };

@@ -76,6 +76,16 @@ TEST(CheckupTest, AHealthyClusterGivesOneLineForEverySubject) {
                                     "lag", "integrity", "elections", "files", "clocks", "certificates"));
 }
 
+TEST(CheckupTest, ADamagedLeaderThatNobodyCanFollowIsAnOutage) {
+  ClusterFacts facts = Healthy();
+  facts.members[0].metrics = MetricsPage::Parse(
+      "keel_member_damaged 1\netcd_server_is_leader 1\netcd_server_has_leader 1\n"
+      "etcd_network_snapshot_send_failures 3\netcd_server_proposals_applied_total 5000\n");
+  EXPECT_EQ(std::ranges::count(Examine(facts), "recovery", &Finding::subject), 1);
+  facts.members[1].metrics = MetricsPage::Parse("etcd_server_proposals_applied_total 5000\n");
+  EXPECT_EQ(std::ranges::count(Examine(facts), "recovery", &Finding::subject), 0);
+}
+
 TEST(CheckupTest, AnAnswerCountsOnlyForTheMemberThatGaveIt) {
   ClusterFacts facts = Healthy();
   const MemberFacts first = facts.members[0];
