@@ -201,8 +201,7 @@ bool Founder::HeedLaterState(const Responses& responses) {
     majority_since_ = absl::InfiniteFuture();
     waits_for_ = absl::StrFormat(
         "member %x has been restored to entry %d (revision %d), but this one is at entry %d (revision %d); restore all "
-        "members from the "
-        "same backup with the same flags, or stop that member to go on without its writes",
+        "members from the same backup with the same flags, or stop that member to go on without its writes",
         id, response.applied_index(), response.revision(), options_.applied_index, options_.revision);
     return true;
   }

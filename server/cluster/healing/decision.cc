@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "base/crc32c.h"
 #include "server/cluster/founding/founder.h"
+#include "server/cluster/healing/naming.h"
 #include "server/cluster/healing/rivals.h"
 #include "server/cluster/healing/way_out.h"
 #include "server/cluster/peer/ancestry.h"
@@ -182,30 +183,9 @@ class StartRules {
     return HasState(own_) && (now_.is_removed || own_.is_unlisted()) ? Verdict(Decision{kTakeSeat}) : std::nullopt;
   }
 
-  std::map<uint64_t, std::string> NewestNames() const {
-    const Standing* const lister = fellows_.Newest([this](const Standing& other) {
-      return &other != &own_ && HasState(other) && (other.applied_index() >= own_.last_index() || !HasState(own_));
-    });
-    if (lister == nullptr) return now_.names;
-    std::map<uint64_t, std::string> names;
-    for (const Standing::Member& listed : lister->members()) {
-      const auto known = now_.names.find(listed.id());
-      names[listed.id()] = listed.name().empty() && known != now_.names.end() ? known->second : listed.name();
-    }
-    return names;
-  }
-  // A member may get a new name, but not that of another one. The directory may be a copy, which would turn its
-  // original into an older copy. If the other member's directory has a new name too, the volumes have only changed
-  // places.
   Verdict Misnamed() const {
     if (now_.last_name.empty() || flags_.drills || (IsForced() && IsOutage())) return std::nullopt;
-    std::map<uint64_t, std::string> names = NewestNames();
-    const auto keeps_the_name = [this](const auto& listed) {
-      return listed.second == own_.name() && FindAnswer([&](const Standing& other) {
-                                               return other.member_id() == listed.first && other.name() != own_.name();
-                                             }) == nullptr;
-    };
-    if (names[own_.member_id()] == own_.name() || absl::c_none_of(names, keeps_the_name)) return std::nullopt;
+    if (!TakesAnothersName(own_, now_.names, survey_)) return std::nullopt;
     return Decision{.step = kWait, .reason = MisnamedText(own_.name(), now_.last_name), .is_misnamed = true};
   }
 
@@ -650,12 +630,6 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
 std::string SharedAddressText(const std::string& url) {
   return absl::StrCat("--drill needs ports of its own, but an original member has that of ", url,
                       "; choose other ports, as with --address");
-}
-
-std::string MisnamedText(const std::string& name, const std::string& owner) {
-  return absl::StrCat(name, " has the data directory of ", owner, "; give ", name,
-                      " its own, or an empty one if that is lost. If this is the latest directory of ", owner,
-                      ", you can also start it with --name=", owner);
 }
 
 Decision Decide(const Situation& situation, const Survey& survey) { return StartRules(situation, survey).Apply(); }

@@ -94,8 +94,6 @@ Decision Decide(const Situation& situation, const Survey& survey);
 
 // Returns the refusal for a drill with this Situation::shared_address.
 std::string SharedAddressText(const std::string& url);
-// Returns the advice for the member `name` that has been started on the directory of the member `owner`.
-std::string MisnamedText(const std::string& name, const std::string& owner);
 
 // Notes in `record` what must be durable before the decision is carried out.
 void Remember(const Situation& situation, const Survey& survey, const Decision& decision, joining::Record* record);

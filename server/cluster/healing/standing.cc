@@ -182,6 +182,10 @@ std::vector<const Standing*> Fellows::Archivists() const {
   return archivists;
 }
 
+const Standing& Fellows::BestArchivist() const {
+  return *std::ranges::max(Archivists(), {}, &Standing::archived_index);
+}
+
 const Standing* Fellows::Newest(Test test) const {
   const auto rank = [](const Standing& member) {
     return std::tuple(LogEnd(member), IsVoter(member), CanVote(member), member.state() == Standing::SOUND,

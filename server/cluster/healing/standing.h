@@ -79,6 +79,7 @@ class Fellows {
   const std::vector<const joining::Standing*>& forked() const { return forked_; }
   // These are all() and the empty processes, which may have the cluster's archive too.
   std::vector<const joining::Standing*> Archivists() const;
+  const joining::Standing& BestArchivist() const;  // Its archive reaches furthest.
   // Returns the member with the newest log among those that pass `test`, or null. A sound voter wins a tie.
   const joining::Standing* Newest(Test test) const;
   // Returns true if the members that pass `votes` would elect `candidate`.

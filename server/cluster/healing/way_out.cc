@@ -175,7 +175,7 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
                      is_left_behind ? " to go on with that data. To keep the data of the answering members instead, "
                                     : ", which loses nothing. If that is impossible, ");
   }
-  const joining::Standing& archivist = *std::ranges::max(fellows.Archivists(), {}, &joining::Standing::archived_index);
+  const joining::Standing& archivist = fellows.BestArchivist();
   const joining::Standing* const best = fellows.Newest(HasToken);
   const uint64_t held = std::max<uint64_t>(archivist.archived_index(), best != nullptr ? best->last_index() : 0);
   if (const joining::Standing* const restored = fellows.RestoredBeyond(held); restored != nullptr) {
@@ -221,8 +221,7 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
 const joining::Standing* BestLogForRestore(const Fellows& fellows) {
   const joining::Standing* const sound = fellows.Newest(
       [](const joining::Standing& each) { return each.state() == joining::Standing::SOUND && HasToken(each); });
-  const uint64_t archived =
-      std::ranges::max(fellows.Archivists(), {}, &joining::Standing::archived_index)->archived_index();
+  const uint64_t archived = fellows.BestArchivist().archived_index();
   const auto reach = [](const joining::Standing* each) {
     return each->resumes_after() != 0 ? std::max(each->synced_index(), each->resumes_after() + 1) : each->last_index();
   };

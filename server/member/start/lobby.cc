@@ -247,8 +247,7 @@ class Lobby {
     const bool goes_back = decision.unasked_rollback.has_value();
     if (goes_back) gone_back_ = "the members have started on older copies of their data directories";
     const Fellows fellows(situation.own, survey);
-    const uint64_t archived =
-        std::ranges::max(fellows.Archivists(), {}, &joining::Standing::archived_index)->archived_index();
+    const uint64_t archived = fellows.BestArchivist().archived_index();
     if (decision.step == kRecover && archived > situation.own.last_index()) {
       gone_back_ = absl::StrCat("the recovery has kept entry ", situation.own.last_index(),
                                 ", but the archive reaches entry ", archived);

@@ -11,7 +11,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/small_file.h"
-#include "server/cluster/healing/decision.h"
+#include "server/cluster/healing/naming.h"
 #include "server/cluster/joining/layout.h"
 #include "server/member/bootstrap.h"
 #include "server/member/joining/restore_source.h"
