@@ -35,6 +35,18 @@ bool Lists(const Standing& lister, const Standing& member) {
   return std::ranges::count(lister.members(), member.member_id(), &Standing::Member::id) > 0;
 }
 
+std::string LossTokenOf(const Standing& own, const std::string& incident) {
+  return absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(own.directory_id(), "/", incident)));
+}
+
+std::string TokenAgainstForeign(const Situation& now) {
+  return LossTokenOf(now.own, absl::StrCat("foreign/", now.record.outages()));
+}
+
+bool FlagsAccept(const StartFlags& flags, const std::string& token) {
+  return !token.empty() && (flags.accept_data_loss == token || flags.recover == token);
+}
+
 // The rules in the order of the table in README.md. Each returns nullopt if it does not apply.
 class StartRules {
  public:
@@ -105,12 +117,8 @@ class StartRules {
   bool AsksToRecover() const {
     return IsForced() || (!flags_.recover.empty() && flags_.recover == own_.recovery_token());
   }
-  std::string LossToken(const std::string& incident) const {
-    return absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(own_.directory_id(), "/", incident)));
-  }
-  bool Accepts(const std::string& token) const {
-    return !token.empty() && (flags_.accept_data_loss == token || flags_.recover == token);
-  }
+  std::string LossToken(const std::string& incident) const { return LossTokenOf(own_, incident); }
+  bool Accepts(const std::string& token) const { return FlagsAccept(flags_, token); }
 
   Decision Empty() const {
     if (now_.has_had_data && !now_.record.has_left()) {
@@ -213,7 +221,7 @@ class StartRules {
   Verdict StoppedForForeign() const {
     if (now_.record.stopped_at().empty() || now_.record.stopped_at() != flags_.place || !IsOnlyVoter(own_))
       return std::nullopt;
-    const std::string token = LossToken(absl::StrCat("foreign/", now_.record.started_at()));
+    const std::string token = TokenAgainstForeign(now_);
     if (Accepts(token)) return std::nullopt;
     return Decision{
         kWait,
@@ -644,6 +652,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (decision.witness.has_value()) record->set_witness(*decision.witness);
   if (decision.yields) record->set_has_yielded(true);
   if (decision.step == kWait && situation.flags.joins && HasState(own) && ForeignCluster(own, survey) != 0) {
+    if (FlagsAccept(situation.flags, TokenAgainstForeign(situation))) EndOutage(record);
     record->set_stopped_at(situation.flags.place);
     record->clear_stopped_for();
     for (const Standing& other : survey.answers) record->mutable_stopped_for()->MergeFrom(other.peer_urls());

@@ -140,6 +140,25 @@ TEST_F(DecisionTest, AMemberTakesOnlyANameThatIsFree) {
   EXPECT_EQ(Next(), kRun);
 }
 
+TEST_F(DecisionTest, ATokenAgainstAnotherClusterEndsWhenThatServesAgain) {
+  now_.flags = {.joins = true, .place = "here"};
+  now_.own.mutable_voters()->Truncate(1);
+  const auto meet_it = [this] {
+    for (const uint64_t id : {2, 3}) Answers(id).set_cluster_id(9);
+    survey_.answers[0].set_has_leader(true);
+    Remember(now_, survey_, Decide(now_, survey_), &now_.record);
+    survey_ = {};
+  };
+  meet_it();
+  const std::string reason = Decide(now_, survey_).reason;
+  now_.flags.recover = reason.substr(reason.rfind('=') + 1);
+  EXPECT_EQ(Next(), kRun);
+  meet_it();
+  EXPECT_EQ(Next(), kWait);
+  now_.flags.place = "at home";
+  EXPECT_EQ(Next(), kRun);
+}
+
 TEST_F(DecisionTest, OnlyTheStartThatHasClaimedTheFlagIsForced) {
   now_.flags.forces = true;
   Answers(2).set_last_index(11);
