@@ -113,6 +113,7 @@ void Founder::End(const std::vector<Response>& responses, absl::Time now) {
         "member %x runs with its data from before the restore, and may hold later writes; stop "
         "it to go on with the restore, or run `keelctl doctor` to keep its data",
         leftover_);
+    if (!heard.contains(leftover_)) waits_for_ = kMayBeRestarting;
     return;
   }
   if (!MayFound() || options_.listed.empty()) {
@@ -154,7 +155,7 @@ size_t Founder::Quorum(const Responses& fellows) const {
 }
 
 bool Founder::HeedMembers(const Responses& responses) {
-  leftover_ = 0;
+  if (responses.contains(leftover_) || began_ > leftover_seen_ + kTimeoutsForRestart * options_.backoff) leftover_ = 0;
   for (const auto& [id, response] : responses) {
     if (response.standing() != Response::ADMITTED || !CanBelongTo(response.charter().id())) continue;
     if (DirectoryOf(response.charter(), options_.member_id) != options_.directory_id) continue;
@@ -170,6 +171,7 @@ bool Founder::HeedMembers(const Responses& responses) {
     // A member of the former cluster may hold later writes, so it holds the restore up for as long as it runs.
     if (is_foreign && options_.is_restored && !response.has_leader()) {
       leftover_ = id;
+      leftover_seen_ = began_;
       continue;
     }
     if (response.standing() == Response::ADMITTED) members_seen_.insert(id);

@@ -21,6 +21,12 @@
 
 namespace keel::server {
 
+// A restore waits for so many election timeouts after a member with former data has fallen silent.
+inline constexpr int kTimeoutsForRestart = 30;
+inline constexpr char kMayBeRestarting[] =
+    "a member with other data has just stopped, and may be restarting; the restore goes on after 30 election timeouts, "
+    "or when this member is restarted";
+
 struct FounderOptions {
   uint64_t cluster_id = 0;
   uint64_t member_id = 0;
@@ -97,7 +103,8 @@ class Founder {
   Admission admission_ = Admission::kFounded;
   Round round_;                      // The round in progress, or else the next one.
   std::set<uint64_t> members_seen_;  // The peers whose last response showed that a cluster exists.
-  uint64_t leftover_ = 0;            // This peer has answered the last round with data from before the restore.
+  uint64_t leftover_ = 0;            // This peer has answered with data from before the restore,
+  absl::Time leftover_seen_;         // last in the round that began at this time.
   absl::Time began_;                 // When the round in progress began.
   absl::Time majority_since_ = absl::InfiniteFuture();
   absl::Time backoff_until_ = absl::InfinitePast();

@@ -8,9 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "base/crc32c.h"
 #include "server/cluster/founding/founder.h"
 #include "server/cluster/healing/naming.h"
+#include "server/cluster/healing/other_cluster.h"
 #include "server/cluster/healing/rivals.h"
 #include "server/cluster/healing/way_out.h"
 #include "server/cluster/peer/ancestry.h"
@@ -35,18 +35,6 @@ bool Lists(const Standing& lister, const Standing& member) {
   return std::ranges::count(lister.members(), member.member_id(), &Standing::Member::id) > 0;
 }
 
-std::string LossTokenOf(const Standing& own, const std::string& incident) {
-  return absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(own.directory_id(), "/", incident)));
-}
-
-std::string TokenAgainstForeign(const Situation& now) {
-  return LossTokenOf(now.own, absl::StrCat("foreign/", now.record.outages()));
-}
-
-bool FlagsAccept(const StartFlags& flags, const std::string& token) {
-  return !token.empty() && (flags.accept_data_loss == token || flags.recover == token);
-}
-
 // The rules in the order of the table in README.md. Each returns nullopt if it does not apply.
 class StartRules {
  public:
@@ -57,10 +45,10 @@ class StartRules {
     if (own_.state() == Standing::UNREADABLE) return {kWait, TroubleOf(own_) + "; its log names the cause"};
     if (own_.cluster_id() == 0) return Empty();
     for (const auto rule :
-         {&StartRules::Drill, &StartRules::Misnamed, &StartRules::Copy, &StartRules::Foreign,
-          &StartRules::RestoredAlone, &StartRules::Rivalled, &StartRules::Led, &StartRules::Forked,
-          &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated, &StartRules::Repair,
-          &StartRules::LeftBehind, &StartRules::Borrowing, &StartRules::Consent, &StartRules::Damaged}) {
+         {&StartRules::Drill, &StartRules::Misnamed, &StartRules::Copy, &StartRules::Foreign, &StartRules::Rivalled,
+          &StartRules::Led, &StartRules::Forked, &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated,
+          &StartRules::Repair, &StartRules::LeftBehind, &StartRules::Borrowing, &StartRules::Consent,
+          &StartRules::Damaged}) {
       if (std::optional<Decision> decision = (this->*rule)(); decision.has_value()) return *std::move(decision);
     }
     if (own_.is_set_back()) return RunOlderCopy();
@@ -118,7 +106,7 @@ class StartRules {
     return IsForced() || (!flags_.recover.empty() && flags_.recover == own_.recovery_token());
   }
   std::string LossToken(const std::string& incident) const { return LossTokenOf(own_, incident); }
-  bool Accepts(const std::string& token) const { return FlagsAccept(flags_, token); }
+  bool Accepts(const std::string& token) const { return flags_.Accept(token); }
 
   Decision Empty() const {
     if (now_.has_had_data && !now_.record.has_left()) {
@@ -216,51 +204,9 @@ class StartRules {
                     "(docs/outage.md), or give this member an empty directory"};
   }
 
-  // A single voter would otherwise take that cluster's clients in its next outage. A volume that has only been at the
-  // wrong host serves again at home.
-  Verdict StoppedForForeign() const {
-    if (now_.record.stopped_at().empty() || now_.record.stopped_at() != flags_.place || !IsOnlyVoter(own_))
-      return std::nullopt;
-    const std::string token = TokenAgainstForeign(now_);
-    if (Accepts(token)) return std::nullopt;
-    return Decision{
-        kWait,
-        absl::StrCat(
-            "another cluster has served behind --join, and is away now; to keep that one, start its members and give ",
-            own_.name(), " an empty directory. To go on without its writes, restart ", own_.name(),
-            " with --recover=", token)};
-  }
   Verdict Foreign() const {
-    uint64_t foreign = ForeignCluster(own_, survey_);
-    // A member that has stopped for that cluster does not serve again during its next election.
-    for (const Standing& other : survey_.answers) {
-      if (foreign == 0 && now_.record.stopped_at() == flags_.place && fellows_.all().size() == 1 &&
-          other.cluster_id() != own_.cluster_id() &&
-          absl::c_find_first_of(other.peer_urls(), now_.record.stopped_for()) != other.peer_urls().end())
-        foreign = other.cluster_id();
-    }
-    if (!flags_.joins) return std::nullopt;
-    if (foreign == 0) return StoppedForForeign();
-    return Decision{
-        kWait, absl::StrFormat("the data directory belongs to cluster %x, but --join leads only to cluster "
-                               "%x; mount this member's own volume or an empty one, or correct --join. If the others "
-                               "are the ones on wrong volumes, stop them: only this one may hold its cluster's writes",
-                               own_.cluster_id(), foreign)};
-  }
-
-  // Such a member needs nobody to found its cluster, and has another cluster id than its former peers.
-  Verdict RestoredAlone() const {
-    if (!own_.waits() || !AwaitsAdmission(own_) || !IsOnlyVoter(own_) || !flags_.names_peers) return std::nullopt;
-    for (const Standing& other : survey_.answers) {
-      if (other.cluster_id() == 0 || other.cluster_id() == own_.cluster_id()) continue;
-      return Decision{kWait, absl::StrCat("this member has been restored alone, but the one at ",
-                                          absl::StrJoin(other.peer_urls(), ","),
-                                          " has data too, and may hold later writes; choose the data to keep, and stop "
-                                          "the other member (docs/outage.md, step 4)")};
-    }
-    // The others may have been restored in the same way, and be starting too.
-    if (now_.waited >= 1 || (survey_.silent.empty() && survey_.errors.empty())) return std::nullopt;
-    return Decision{kWait, "looking for members with other data before serving the restored one"};
+    const std::optional<std::string> why = WhyWaitForOtherCluster(now_, survey_);
+    return why.has_value() ? Verdict(Decision{kWait, *why}) : std::nullopt;
   }
 
   // A side that can be a majority would otherwise take over at the other one's next restart, or fork again at the next
@@ -651,12 +597,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (decision.is_superseded) record->set_is_superseded(true);
   if (decision.witness.has_value()) record->set_witness(*decision.witness);
   if (decision.yields) record->set_has_yielded(true);
-  if (decision.step == kWait && situation.flags.joins && HasState(own) && ForeignCluster(own, survey) != 0) {
-    if (FlagsAccept(situation.flags, TokenAgainstForeign(situation))) EndOutage(record);
-    record->set_stopped_at(situation.flags.place);
-    record->clear_stopped_for();
-    for (const Standing& other : survey.answers) record->mutable_stopped_for()->MergeFrom(other.peer_urls());
-  }
+  if (decision.step == kWait) RememberOtherCluster(situation, survey, record);
   // An overruled flag must not fire later either.
   if (situation.flags.forces && decision.step == kRefuse && HasState(own)) record->set_was_forced(true);
   if (decision.step == kMarkCopy) record->set_is_copy(true);

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 #include "absl/status/status.h"
+#include "absl/time/time.h"
 #include "proto/joining.pb.h"
 #include "server/cluster/healing/forming.h"
 #include "server/cluster/healing/standing.h"
@@ -32,7 +33,11 @@ struct StartFlags {
   bool forms_empty = false;  // --form-empty
   bool holds_force = false;  // It is this start that has noted --force-new-cluster as used.
   bool names_peers = false;  // The member has --join, or others in --initial-cluster.
-  std::string place = {};    // With --join, its value and the own peer URL.
+  std::string place = {};    // The values of those two flags, and the own peer URL.
+
+  bool Accept(const std::string& token) const {
+    return !token.empty() && (accept_data_loss == token || recover == token);
+  }
 };
 
 struct Situation {
@@ -54,6 +59,8 @@ struct Situation {
   bool has_served = false;     // The member runs, and has been up to date with a leader since its start.
   double waited = 0;           // For how many election timeouts the member has been starting, or without a leader.
   double rivalled = 0;         // For how many of them each survey has shown an ElderRival().
+  std::optional<double> since_other_data = {};  // How many have passed since a survey showed a HolderOfOtherData().
+  absl::Time time = {};                         // The wall clock.
   StartFlags flags;
 };
 

@@ -104,6 +104,11 @@ bool AwaitsAdmission(const Standing& member) {
   return member.founding_id() == 0 && member.is_outside() && !member.is_unlisted();
 }
 
+// A new directory has only the first entry.
+bool IsFreshRestore(const Standing& member) {
+  return AwaitsAdmission(member) && HasState(member) && member.applied_index() > 1;
+}
+
 bool HasState(const Standing& member) {
   return member.membership_index() > 0 && (member.state() == Standing::SOUND || member.state() == Standing::DOUBTFUL);
 }
@@ -117,6 +122,10 @@ bool CanVote(const Standing& member) {
 
 bool CanAcceptLoss(const Standing& member) {
   return !member.loss_token().empty() && !member.is_outside() && !member.is_outdated();
+}
+
+std::string LossTokenOf(const Standing& member, const std::string& incident) {
+  return absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(member.directory_id(), "/", incident)));
 }
 
 bool HasToken(const Standing& member) { return !member.recovery_token().empty() || CanAcceptLoss(member); }
@@ -169,6 +178,7 @@ uint64_t ForeignCluster(const Standing& own, const Survey& survey) {
 Fellows::Fellows(const Standing& own, const Survey& survey) : own_(own), all_{&own} {
   for (const Standing& other : survey.answers) {
     if (other.cluster_id() == 0) empty_.push_back(&other);
+    if (IsFreshRestore(other)) restored_.push_back(&other);
     const bool shares_founding =
         own.founding_id() == 0 || other.founding_id() == 0 || other.founding_id() == own.founding_id();
     if (other.cluster_id() != own.cluster_id() || !shares_founding || other.member_id() == own.member_id()) continue;
@@ -335,10 +345,8 @@ const Standing* Fellows::LongestOfFork() const {
 }
 
 const Standing* Fellows::RestoredBeyond(uint64_t index) const {
-  // A new directory has only the first entry.
-  return Newest([index](const Standing& member) {
-    return AwaitsAdmission(member) && HasState(member) && member.applied_index() > std::max<uint64_t>(index, 1);
-  });
+  const auto best = std::ranges::max_element(restored_, {}, &Standing::applied_index);
+  return best != restored_.end() && (*best)->applied_index() > index ? *best : nullptr;
 }
 
 const Standing* Fellows::Unsettled() const {

@@ -44,6 +44,8 @@ inline std::pair<uint64_t, uint64_t> LogEnd(const joining::Standing& member) {
 bool IsAt(const joining::Standing::Member& listed, const joining::Standing& process);
 // Returns true if no founding has admitted the directory yet. A cluster that 0.1 has founded has the founding id zero.
 bool AwaitsAdmission(const joining::Standing& member);
+// Returns true if the directory holds a backup, and has not taken part in a cluster yet.
+bool IsFreshRestore(const joining::Standing& member);
 // Returns true if the member has a state that opens.
 bool HasState(const joining::Standing& member);
 // Returns true if the member's data allows it to vote. IsVoter() says whether its membership does.
@@ -51,6 +53,7 @@ bool CanVote(const joining::Standing& member);
 bool IsVoter(const joining::Standing& member);
 bool IsOnlyVoter(const joining::Standing& member);
 bool CanAcceptLoss(const joining::Standing& member);
+std::string LossTokenOf(const joining::Standing& member, const std::string& incident);
 // Returns true if the operator can make the cluster go on from this member's data.
 bool HasToken(const joining::Standing& member);
 // Returns true for a member of a version before 0.4. It does not describe its damage, and lends no state or entries.
@@ -118,6 +121,7 @@ class Fellows {
   std::vector<const joining::Standing*> all_;
   std::vector<const joining::Standing*> forked_;
   std::vector<const joining::Standing*> empty_;
+  std::vector<const joining::Standing*> restored_;  // A restore may have given them another cluster id.
 };
 
 }  // namespace keel::server

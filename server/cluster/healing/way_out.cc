@@ -187,6 +187,8 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   }
   if (best != nullptr) {
     ChooseMember(*best, fellows, way);
+    if (fellows.RestoredBeyond(0) != nullptr)
+      way->advice += "stop the restored members, move their directories away, and ";
     absl::StrAppend(&way->finding, "; of the members that answer, ", best->name(), " has the newest log (term ",
                     best->last_term(), ", entry ", best->last_index(), ")");
     if (archivist.archived_index() <= best->last_index()) {
@@ -334,8 +336,9 @@ std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& sur
   });
   const bool is_being_founded = AwaitsAdmission(own) && HasState(own);
   if (own.cluster_id() == 0 || own.has_leader() || is_overtaken || is_being_founded) return std::nullopt;
+  const bool could_serve_alone = IsOnlyVoter(own) && (CanVote(own) || Fellows(own, survey).NextSetBack() == &own);
   // The reason of such a wait has its own advice.
-  if (own.waits() && (ForeignCluster(own, survey) != 0 || (IsOnlyVoter(own) && CanVote(own)))) return std::nullopt;
+  if (own.waits() && (ForeignCluster(own, survey) != 0 || could_serve_alone)) return std::nullopt;
 
   // All members must name the same step, so after a fork they all judge from the longer side.
   const joining::Standing* const longest = Fellows(own, survey).LongestOfFork();

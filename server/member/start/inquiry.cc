@@ -91,6 +91,7 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
   Describe(record, &situation->own);
   const InitialIds ids = ComputeIds(config_);
   situation->record = record;
+  situation->time = absl::Now();
   situation->waited = absl::FDivDuration(Clock::Real().Now() - since, absl::Milliseconds(config_.election_ms));
   situation->flags = {.joins = !config_.join.empty(),
                       .expects_cluster = config_.initial_cluster_state == InitialClusterState::kExisting,
@@ -103,7 +104,9 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
                       .forms_empty = forms_empty_,
                       .names_peers = !config_.join.empty() || config_.initial_cluster.size() > 1};
   StartFlags& flags = situation->flags;
-  if (flags.joins) flags.place = absl::StrCat(absl::StrJoin(config_.join, ","), " ", situation->own.peer_urls(0));
+  flags.place =
+      absl::StrCat(flags.joins ? absl::StrJoin(config_.join, ",") : FormatInitialCluster(config_.initial_cluster), " ",
+                   situation->own.peer_urls(0));
   for (std::string* const token : {&flags.recover, &flags.accept_data_loss}) {
     if (const uint64_t index = TakePromisedIndex(token); *token == situation->own.loss_token())
       flags.promised_index = index;
@@ -167,8 +170,9 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
   advice_ = std::move(labels);
 }
 
-void Inquiry::WeighArchiveFor(const Survey& survey) {
+void Inquiry::WeighArchiveFor(Survey survey) {
   if (std::ranges::any_of(survey.answers, &joining::Standing::has_leader)) return;
+  std::erase_if(survey.answers, IsFreshRestore);  // The archive knows none of their directories.
   const joining::Standing* const member = NewestList(survey);
   LookAtArchive(member != nullptr ? QuestionFor(Fellows(*member, survey)) : ArchiveQuestion(), config_.restore_from);
 }

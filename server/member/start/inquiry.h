@@ -47,7 +47,7 @@ class Inquiry {
   std::shared_ptr<const storage::LogRun> TakeArchivedEntries(const LogSalvage& salvage);
   // An empty member gives no advice, but its archive or backup may be the best. This looks at both while nobody has a
   // leader.
-  void WeighArchiveFor(const Survey& survey);
+  void WeighArchiveFor(Survey survey);
   // Call it while the member has a leader.
   void Rest();
 

@@ -10,6 +10,7 @@
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "server/cluster/healing/entry_loan.h"
+#include "server/cluster/healing/other_cluster.h"
 #include "server/cluster/peer/peer_port.h"
 #include "server/member/first_start.h"
 #include "server/member/joining/first_state.h"
@@ -113,7 +114,7 @@ class Lobby {
       next_look_ = Clock::Real().Now() + kRestPerLook * (Clock::Real().Now() - now);
       KEEL_RETURN_IF_ERROR(looked);
     }
-    const Situation situation = Current();
+    Situation situation = Current();
     Publish(AsShown(situation).own);
     // An empty member gives no advice, but it may have done so while it awaited its volume.
     if (situation.own.cluster_id() == 0 && !inquiry_.advice().empty()) inquiry_.Rest();
@@ -123,6 +124,9 @@ class Lobby {
       next_look_ = absl::InfinitePast();
       return absl::OkStatus();
     }
+    if (HasState(situation.own) && HolderOfOtherData(situation.own, survey) != nullptr)
+      other_data_at_ = situation.waited;
+    if (other_data_at_.has_value()) situation.since_other_data = situation.waited - *other_data_at_;
     Decision decision = Decide(situation, survey);
     is_misnamed_ = decision.is_misnamed;
     const bool have_drained = HavePeersDrained(situation, survey);
@@ -495,6 +499,7 @@ class Lobby {
   absl::Time keeps_reason_until_ = absl::InfinitePast();  // The next agreement must not hide why a forming has failed.
   std::map<uint64_t, absl::Time> told_at_;                // By Standing.process.
   std::map<uint64_t, std::string> borrowed_for_;          // The last question that each member has answered.
+  std::optional<double> other_data_at_;                   // As in Situation::waited.
   std::string gone_back_;
   bool holds_force_ = options_.holds_force;  // It ends with the outage.
   bool is_misnamed_ = false;                 // As in the last Decision.

@@ -50,24 +50,58 @@ class UnevenRestoreTest(OutageCase):
         self.assertEqual(set_aside(), [])
 
     def test_a_forced_start_yields_to_a_newer_backup(self):
+        for alone in False, True:
+            a, b, c = self.launch(*self.static(3))
+            c.stop()
+            self.back_up(a)
+            kill(a, b)
+            c.launch()
+            self.advice("the quorum is lost", c)
+            restore(a, "newer", alone=alone)
+            self.advice("whose backup reaches further", c)
+            kill(c)
+            c.set("--force-new-cluster")
+            self.refuses(c, "has been restored from a backup with later writes")
+            kill(a)
+
+    def test_a_restore_does_not_take_the_survivors_restart_for_consent(self):
+        for token in "etcd-cluster", "new":
+            a, b, c = self.launch(*self.static(3))
+            self.back_up(c)
+            kill(a, b)
+            self.advice("the quorum is lost", c)
+            for member in a, b:
+                member.set(f"--initial-cluster-token={token}")
+                restore(member, "older")
+                self.says(member, "may hold later writes")
+            c.set(self.advice(r"stop the restored members.*(--recover=\S+)", c)[1])
+            kill(c)
+            self.advice("may be restarting", a)
+            self.assertTrue(self.has(*self.launch(c)))
+            self.assertNotIn("founded the cluster", a.log()[a.log_start:])
+            kill(a, b, c)
+
+    def test_a_static_member_that_was_restored_alone_yields_to_its_former_majority(self):
         a, b, c = self.launch(*self.static(3))
-        c.stop()
         self.back_up(a)
-        kill(a, b)
-        restore(a, "newer")
-        self.says(a, "a founding needs")
-        c.set("--force-new-cluster")
-        self.refuses(c, "has been restored from a backup with later writes")
+        kill(a, b, c)
+        restore(a, "older", alone=True)
+        self.ready(a)
+        self.launch(b, c)
+        self.advice("--initial-cluster leads only to cluster", a)
+        kill(b, c)
+        self.advice("is away now", a)
 
     def test_members_that_are_restored_alone_wait_for_those_with_data(self):
         for a, b, c in self.members(3, *QUICK), self.static(3):
             self.back_up(self.launch(a, b, c)[0])
             lose(a, b)
+            self.advice("the quorum is lost", c)
             for member in a, b:
                 restore(member, "older", alone=True)
-                self.says(member, "has been restored alone")
+                self.says(member, "has been restored, but")
             kill(c)
-            self.advice(f"the one at {b.peer_url} has data too", a)
-            kill(b)
-            self.assertTrue(self.has(a, "early"))
+            self.advice(f"the one at {b.peer_url} has other data", a)
+            kill(a, b)
+            self.assertTrue(self.has(*self.launch(a), "early"))
             kill(a)

@@ -151,7 +151,8 @@ TEST_F(DecisionTest, ATokenAgainstAnotherClusterEndsWhenThatServesAgain) {
   };
   meet_it();
   const std::string reason = Decide(now_, survey_).reason;
-  now_.flags.recover = reason.substr(reason.rfind('=') + 1);
+  now_.flags.recover = UnlessExpired(reason.substr(reason.rfind('=') + 1), now_.time);
+  EXPECT_EQ(UnlessExpired(reason.substr(reason.rfind('=') + 1), now_.time + absl::Hours(1)), "");
   EXPECT_EQ(Next(), kRun);
   meet_it();
   EXPECT_EQ(Next(), kWait);
