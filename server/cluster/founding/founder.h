@@ -24,8 +24,7 @@ namespace keel::server {
 // A restore waits for so many election timeouts after a member with former data has fallen silent.
 inline constexpr int kTimeoutsForRestart = 30;
 inline constexpr char kMayBeRestarting[] =
-    "a member with other data has just stopped, and may be restarting; the restore goes on after 30 election timeouts, "
-    "or when this member is restarted";
+    "a member with other data has stopped, and may be restarting; the restore goes on after 30 election timeouts";
 
 struct FounderOptions {
   uint64_t cluster_id = 0;

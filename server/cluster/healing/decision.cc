@@ -597,7 +597,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (decision.is_superseded) record->set_is_superseded(true);
   if (decision.witness.has_value()) record->set_witness(*decision.witness);
   if (decision.yields) record->set_has_yielded(true);
-  if (decision.step == kWait) RememberOtherCluster(situation, survey, record);
+  RememberOtherCluster(situation, survey, record);
   // An overruled flag must not fire later either.
   if (situation.flags.forces && decision.step == kRefuse && HasState(own)) record->set_was_forced(true);
   if (decision.step == kMarkCopy) record->set_is_copy(true);

@@ -59,8 +59,8 @@ struct Situation {
   bool has_served = false;     // The member runs, and has been up to date with a leader since its start.
   double waited = 0;           // For how many election timeouts the member has been starting, or without a leader.
   double rivalled = 0;         // For how many of them each survey has shown an ElderRival().
-  std::optional<double> since_other_data = {};  // How many have passed since a survey showed a HolderOfOtherData().
-  absl::Time time = {};                         // The wall clock.
+  double other_data_at = 0;    // The value of `waited` when a survey has last shown a HolderOfOtherData().
+  absl::Time time = {};        // The wall clock.
   StartFlags flags;
 };
 

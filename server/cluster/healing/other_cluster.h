@@ -12,7 +12,7 @@ namespace keel::server {
 // Returns why the member must not serve, or nullopt. The text names no files.
 std::optional<std::string> WhyWaitForOtherCluster(const Situation& now, const Survey& survey);
 
-// Notes in `record` that another cluster serves in the place of the waiting member's, if one does.
+// Notes in `record` what the survey shows of another cluster in the place of the member's.
 void RememberOtherCluster(const Situation& now, const Survey& survey, joining::Record* record);
 
 // Returns a peer with the data of another cluster, or null.

@@ -38,10 +38,14 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
 }
 
 std::vector<std::string> AbsentMembers(const Fellows& fellows) {
-  const joining::Standing& lister = **std::ranges::max_element(fellows.all(), {}, &joining::Standing::applied_index);
+  const joining::Standing& lister = *std::ranges::max(fellows.all(), {}, [](const joining::Standing* member) {
+    return IsFreshRestore(*member) ? 0 : member->applied_index();
+  });
   std::vector<std::string> absent;
   for (const joining::Standing::Member& listed : lister.members()) {
-    const auto is_it = [&listed](const joining::Standing* member) { return member->member_id() == listed.id(); };
+    const auto is_it = [&listed](const joining::Standing* member) {
+      return member->member_id() == listed.id() && !IsFreshRestore(*member);
+    };
     if (absl::c_any_of(fellows.all(), is_it) || absl::c_any_of(fellows.forked(), is_it)) continue;
     absent.push_back(listed.name().empty() ? absl::StrJoin(listed.peer_urls(), ",") : listed.name());
   }
@@ -180,8 +184,10 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   const uint64_t held = std::max<uint64_t>(archivist.archived_index(), best != nullptr ? best->last_index() : 0);
   if (const joining::Standing* const restored = fellows.RestoredBeyond(held); restored != nullptr) {
     way->step = WayOut::Step::kRestore;
-    return absl::StrAppend(&way->advice, "stop the members with former data and restore them like ", restored->name(),
-                           ", whose backup reaches further ", kRestoreSection, ". ",
+    return absl::StrAppend(&way->advice,
+                           IsOnlyVoter(*restored) ? "stop the members with former data, and add them empty to "
+                                                  : "stop the members with former data and restore them like ",
+                           restored->name(), ", whose backup reaches further ", kRestoreSection, ". ",
                            LossAfter(restored->applied_index(), fellows, absent),
                            ". If the backup is of another cluster, stop the restored members and ask again");
   }

@@ -124,9 +124,8 @@ class Lobby {
       next_look_ = absl::InfinitePast();
       return absl::OkStatus();
     }
-    if (HasState(situation.own) && HolderOfOtherData(situation.own, survey) != nullptr)
-      other_data_at_ = situation.waited;
-    if (other_data_at_.has_value()) situation.since_other_data = situation.waited - *other_data_at_;
+    if (HolderOfOtherData(situation.own, survey) != nullptr) other_data_at_ = situation.waited;
+    situation.other_data_at = other_data_at_;
     Decision decision = Decide(situation, survey);
     is_misnamed_ = decision.is_misnamed;
     const bool have_drained = HavePeersDrained(situation, survey);
@@ -499,7 +498,7 @@ class Lobby {
   absl::Time keeps_reason_until_ = absl::InfinitePast();  // The next agreement must not hide why a forming has failed.
   std::map<uint64_t, absl::Time> told_at_;                // By Standing.process.
   std::map<uint64_t, std::string> borrowed_for_;          // The last question that each member has answered.
-  std::optional<double> other_data_at_;                   // As in Situation::waited.
+  double other_data_at_ = 0;                              // As in Situation.
   std::string gone_back_;
   bool holds_force_ = options_.holds_force;  // It ends with the outage.
   bool is_misnamed_ = false;                 // As in the last Decision.

@@ -74,7 +74,7 @@ class UnevenRestoreTest(OutageCase):
                 member.set(f"--initial-cluster-token={token}")
                 restore(member, "older")
                 self.says(member, "may hold later writes")
-            c.set(self.advice(r"stop the restored members.*(--recover=\S+)", c)[1])
+            c.set(self.advice(r"on its latest directory, which loses nothing.*stop the restored members.*(--recover=\S+)", c)[1])
             kill(c)
             self.advice("may be restarting", a)
             self.assertTrue(self.has(*self.launch(c)))
@@ -85,12 +85,32 @@ class UnevenRestoreTest(OutageCase):
         a, b, c = self.launch(*self.static(3))
         self.back_up(a)
         kill(a, b, c)
-        restore(a, "older", alone=True)
+        a.set(f"--initial-cluster={a.name}={a.peer_url}")
+        restore(a, "older")
         self.ready(a)
         self.launch(b, c)
-        self.advice("--initial-cluster leads only to cluster", a)
+        self.advice("this name and address are listed in cluster", a)
         kill(b, c)
         self.advice("is away now", a)
+        self.launch(b, c)
+        self.wait(lambda: b.ctl("member", "remove", a.name).returncode == 0)
+        self.ready(a)
+
+    def test_restored_members_remember_that_the_former_cluster_has_served(self):
+        a, b, c = self.launch(*self.static(3))
+        self.back_up(c)
+        kill(a, b, c)
+        c.set("--force-new-cluster")
+        self.launch(c)
+        for member in a, b:
+            restore(member, "older")
+            member.process.wait(120)
+        kill(c)
+        for member in a, b:
+            member.launch()
+            self.says(member, "is away now")
+        restore(c, "older")
+        self.assertTrue(self.has(c, "early"))
 
     def test_members_that_are_restored_alone_wait_for_those_with_data(self):
         for a, b, c in self.members(3, *QUICK), self.static(3):
@@ -104,4 +124,5 @@ class UnevenRestoreTest(OutageCase):
             self.advice(f"the one at {b.peer_url} has other data", a)
             kill(a, b)
             self.assertTrue(self.has(*self.launch(a), "early"))
+            self.assertIn("may be restarting", a.log()[a.log_start:])
             kill(a)

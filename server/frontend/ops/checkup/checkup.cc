@@ -204,7 +204,9 @@ class Examination {
             "follow the finding on clusters");
       } else if (member.endpoint.empty()) {
         Say(Severity::kWarning, "members", absl::StrCat("member ", member.name, " has been added but never started"),
-            absl::StrCat(Joins() ? "start an empty member with --join at its peer URL" : "start it with the environment that `member add` printed", ", or `member remove` it",
+            absl::StrCat(Joins() ? "start an empty member with --join at its peer URL"
+                                 : "start it with the environment that `member add` printed",
+                         ", or `member remove` it",
                          Votes(member) ? ": it counts for the quorum" : "; it has no vote before it has caught up"));
       } else if (!WhyWaiting(member).empty()) {
         SayWaits(member);
