@@ -11,6 +11,7 @@ import time
 import unittest
 
 from browser import Browser
+from harness import run
 from members import PATIENCE_SECONDS, Cluster, Member, b64, fetch, until
 from selenium.webdriver.common.keys import Keys
 from zookeeper_nodes import CHILDREN, DATA, plant_tree
@@ -448,6 +449,9 @@ class OwnClusterTest(PageTest):
         page.click("Replace")
         page.see("Nothing was changed.", within="dialog")
         self.look("replace")
+        # The others count as healthy only after 5 s. A URL that is in use is refused after that check.
+        probe = os.environ["KEELCTL"], f"--endpoints={heir.url}", "member", "replace", broken.name, heir.peer_url
+        until(lambda: "Peer URLs already exists" in run(*probe).text, lambda: "the cluster stayed unhealthy")
         self.finish("Replace", urls=fresh.peer_url)
         page.see("Start n4")
         self.look("replaced")
