@@ -1,6 +1,7 @@
 #include "base/sha256.h"
 
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 
 #include "base/check.h"
 
@@ -29,6 +30,14 @@ std::string Sha256::Finish() {
   std::string digest(kSha256Bytes, '\0');
   KEEL_CHECK_EQ(EVP_DigestFinal_ex(state_->context, reinterpret_cast<unsigned char*>(digest.data()), nullptr), 1);
   return digest;
+}
+
+std::string HmacSha256(std::string_view key, std::string_view message) {
+  std::string mac(kSha256Bytes, '\0');
+  KEEL_CHECK(HMAC(EVP_sha256(), key.empty() ? "" : key.data(), static_cast<int>(key.size()),
+                  reinterpret_cast<const unsigned char*>(message.data()), message.size(),
+                  reinterpret_cast<unsigned char*>(mac.data()), nullptr) != nullptr);
+  return mac;
 }
 
 }  // namespace keel

@@ -27,4 +27,7 @@ class Sha256 {
   std::unique_ptr<State> state_;
 };
 
+// Returns kSha256Bytes bytes.
+std::string HmacSha256(std::string_view key, std::string_view message);
+
 }  // namespace keel

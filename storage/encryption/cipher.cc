@@ -2,7 +2,6 @@
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <openssl/rand.h>
 
 #include <algorithm>
@@ -108,12 +107,7 @@ std::optional<DataKey> MasterKey::Unwrap(std::string_view wrapped) const {
 }
 
 std::string MasterKey::Hmac(std::string_view message) const {
-  std::string mac(kSha256Bytes, '\0');
-  KEEL_CHECK(HMAC(EVP_sha256(), bytes_.data(), kEncryptionKeyBytes,
-                  reinterpret_cast<const unsigned char*>(message.data()), message.size(),
-                  reinterpret_cast<unsigned char*>(mac.data()), nullptr) != nullptr)
-      << "OpenSSL cannot compute an HMAC";
-  return mac;
+  return HmacSha256({reinterpret_cast<const char*>(bytes_.data()), bytes_.size()}, message);
 }
 
 }  // namespace keel::storage

@@ -2,7 +2,6 @@
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <openssl/rand.h>
 
 #include <memory>
@@ -34,13 +33,6 @@ absl::StatusOr<std::string> RandomBytes(size_t count) {
   std::string bytes(count, '\0');
   if (RAND_bytes(Out(bytes), static_cast<int>(count)) != 1) return Failed("random bytes");
   return bytes;
-}
-
-std::string HmacSha256(std::string_view key, std::string_view message) {
-  std::string mac(kKeyBytes, '\0');
-  KEEL_CHECK(HMAC(EVP_sha256(), key.empty() ? "" : key.data(), static_cast<int>(key.size()), In(message),
-                  message.size(), Out(mac), nullptr) != nullptr);
-  return mac;
 }
 
 std::string DeriveKey(std::string_view secret, std::string_view salt, std::string_view info) {

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/sha256.h"
+
 #include "absl/status/statusor.h"
 
 namespace keel::server::archive::age {
@@ -14,7 +16,6 @@ inline constexpr size_t kTagBytes = 16;
 inline constexpr size_t kNonceBytes = 12;
 
 absl::StatusOr<std::string> RandomBytes(size_t count);
-std::string HmacSha256(std::string_view key, std::string_view message);
 // Derives kKeyBytes with HKDF-SHA-256 (RFC 5869).
 std::string DeriveKey(std::string_view secret, std::string_view salt, std::string_view info);
 

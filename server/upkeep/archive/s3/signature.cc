@@ -5,7 +5,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "base/sha256.h"
-#include "server/upkeep/archive/age/primitives.h"
 
 namespace keel::server::archive::s3 {
 namespace {
@@ -61,9 +60,9 @@ void Sign(const Credentials& credentials, const std::string& region, absl::Time 
 
   const std::string scope = absl::StrCat(day, "/", region, "/s3/aws4_request");
   std::string key = absl::StrCat("AWS4", credentials.secret_key);
-  for (const char* part : {day.c_str(), region.c_str(), "s3", "aws4_request"}) key = age::HmacSha256(key, part);
+  for (const char* part : {day.c_str(), region.c_str(), "s3", "aws4_request"}) key = HmacSha256(key, part);
   const std::string signature =
-      age::HmacSha256(key, absl::StrCat("AWS4-HMAC-SHA256\n", time, "\n", scope, "\n", HexSha256(canonical)));
+      HmacSha256(key, absl::StrCat("AWS4-HMAC-SHA256\n", time, "\n", scope, "\n", HexSha256(canonical)));
   headers["authorization"] = absl::StrCat("AWS4-HMAC-SHA256 Credential=", credentials.access_key, "/", scope,
                                           ", SignedHeaders=", names, ", Signature=", absl::BytesToHexString(signature));
 }
