@@ -189,7 +189,7 @@ class StartRules {
     if (!own_.waits() || flags_.drills) return std::nullopt;
     const Standing* const twin = FindAnswer([this](const Standing& other) {
       return other.member_id() == own_.member_id() && other.founding_id() == own_.founding_id() && !other.waits() &&
-             (other.directory_id() == own_.directory_id() || other.directory_id() == 0);
+             (other.directory_id() == own_.directory_id() || IsOlderVersion(other));
     });
     if (twin != nullptr && !now_.record.is_copy()) {
       const std::string runs = absl::StrCat("the member already runs at ", absl::StrJoin(twin->peer_urls(), ","));

@@ -12,6 +12,10 @@ namespace {
 
 bool HasSilentPeer(const Survey& survey) { return !survey.silent.empty() || !survey.errors.empty(); }
 
+bool HasOtherClusterId(const joining::Standing& other, const joining::Standing& own) {
+  return other.cluster_id() != 0 && other.cluster_id() != own.cluster_id();
+}
+
 bool HoldsUnusedRestore(const Situation& now) {
   return now.flags.names_peers && (IsFreshRestore(now.own) || (AwaitsAdmission(now.own) && IsOnlyVoter(now.own)));
 }
@@ -69,7 +73,7 @@ std::optional<std::string> WhyStayStopped(const Situation& now, const Survey& su
   if (ForeignCluster(now.own, survey) != 0) return std::nullopt;  // It has given up its seat here.
   const bool is_alone = Fellows(now.own, survey).all().size() == 1;
   for (const joining::Standing& other : survey.answers) {
-    if (is_alone && other.cluster_id() != 0 && other.cluster_id() != now.own.cluster_id() &&
+    if (is_alone && HasOtherClusterId(other, now.own) &&
         absl::c_find_first_of(other.peer_urls(), now.record.stopped_for()) != other.peer_urls().end())
       return OtherClusterText(now, other.cluster_id());
   }
@@ -99,9 +103,8 @@ std::optional<std::string> WhyNotBeginRestore(const Situation& now, const Survey
 }  // namespace
 
 const joining::Standing* HolderOfOtherData(const joining::Standing& own, const Survey& survey) {
-  const auto holder = absl::c_find_if(survey.answers, [&own](const joining::Standing& other) {
-    return other.cluster_id() != 0 && other.cluster_id() != own.cluster_id();
-  });
+  const auto holder =
+      absl::c_find_if(survey.answers, [&own](const joining::Standing& other) { return HasOtherClusterId(other, own); });
   return holder != survey.answers.end() ? &*holder : nullptr;
 }
 

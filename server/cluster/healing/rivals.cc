@@ -29,7 +29,7 @@ Tenure TenureOf(const Fellows& side) {
 const joining::Standing* ElderRival(const joining::Standing& own, const Survey& survey) {
   const Fellows ours(own, survey);
   // A version before 0.4 does not tell since when it serves.
-  if (absl::c_any_of(ours.all(), [](const auto* member) { return member->directory_id() == 0 && !member->waits(); }))
+  if (absl::c_any_of(ours.all(), [](const auto* member) { return IsOlderVersion(*member) && !member->waits(); }))
     return nullptr;
   for (const joining::Standing& other : survey.answers) {
     if (!other.has_leader() || other.cluster_id() != own.cluster_id() || other.member_id() == own.member_id() ||

@@ -209,7 +209,7 @@ const Standing* Fellows::Newest(Test test) const {
 }
 
 bool Fellows::WouldElect(const Standing& candidate, Test votes) const {
-  const Standing& lister = candidate.directory_id() == 0 ? own_ : candidate;  // Older versions name no voters.
+  const Standing& lister = IsOlderVersion(candidate) ? own_ : candidate;  // Older versions name no voters.
   raft::Membership membership;
   for (const uint64_t id : lister.voters()) membership.voters.emplace_back(id);
   for (const uint64_t id : lister.outgoing_voters()) membership.outgoing_voters.emplace_back(id);

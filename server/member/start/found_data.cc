@@ -376,7 +376,7 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   }
   const size_t members = HasState(own) ? own.members_size() : config_.initial_cluster.size();
   found_.has_no_peers = config_.drill || (members <= 1 && own.voters_size() <= 1 && member_->seen.empty());
-  return LastName() != config_.name ? DescribeNames(newest) : absl::OkStatus();
+  return !config_.drill && LastName() != config_.name ? DescribeNames(newest) : absl::OkStatus();
 }
 
 std::string FoundData::LastName() const {
