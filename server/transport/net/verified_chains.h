@@ -1,6 +1,6 @@
 #pragma once
 
-#include <openssl/types.h>
+#include <openssl/x509_vfy.h>
 
 #include <cstddef>
 #include <string>
