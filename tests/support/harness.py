@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import pty
+import signal
 import socket
 import ssl
 import subprocess
@@ -49,6 +50,12 @@ def eventually(holds, seconds=60, describe=None, ignoring=()):
                 return result
         assert time.monotonic() < deadline, describe() if describe else f"the condition did not hold within {seconds} seconds"
         time.sleep(0.02)
+
+
+def pause(process):
+    """Returns once every thread has stopped. A thread first completes its system call, which may change a file."""
+    process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
 
 def read(name):
@@ -264,6 +271,12 @@ class Server:
     def stop(self):
         self.process.terminate()
         self.process.wait()
+
+    def pause(self):
+        pause(self.process)
+
+    def resume(self):
+        self.process.send_signal(signal.SIGCONT)
 
     def log(self):
         path = os.path.join(self.case.home, self.name + ".log")

@@ -6,7 +6,6 @@ import os
 import pathlib
 import re
 import shutil
-import signal
 
 from harness import KEELCTL, b64, must, write
 from members import listed, lose
@@ -15,9 +14,9 @@ from outage_test import QUICK, OutageCase, kill, set_aside, spoil_log
 
 def copy(*members):
     for member in members:
-        member.process.send_signal(signal.SIGSTOP)
+        member.pause()
         shutil.copytree(member.name, member.name + ".copy")
-        member.process.send_signal(signal.SIGCONT)
+        member.resume()
 
 
 def put_back(*members):
@@ -253,7 +252,7 @@ class OlderCopiesTest(OutageCase):
         self.put_everywhere("kept", *members)
         kill(a, b)
         self.advice("the quorum is lost", c)
-        c.process.send_signal(signal.SIGSTOP)
+        c.pause()
         self.launch(*without_notes(a, b))
         self.put(a, "other side")
         for _ in range(100):
@@ -261,7 +260,7 @@ class OlderCopiesTest(OutageCase):
         for member in a, b:
             member.stop()
         self.launch(a, b)
-        c.process.send_signal(signal.SIGCONT)
+        c.resume()
         self.give_up(c, a, b)
 
     def test_the_holder_can_be_kept_after_both_sides_have_used_the_same_terms(self):

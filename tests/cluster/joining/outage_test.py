@@ -7,7 +7,6 @@ import pathlib
 import re
 import resource
 import shutil
-import signal
 import time
 
 from harness import KEELCTL, Server, b64, introduce, run, write
@@ -124,10 +123,10 @@ class PassingFaultTest(OutageCase):
         os.rename(a.name, "volume")
         self.launch(a)
         self.put(a, "below")
-        a.process.send_signal(signal.SIGSTOP)
+        a.pause()
         os.rename(a.name, "below")
         os.rename("volume", a.name)
-        a.process.send_signal(signal.SIGCONT)
+        a.resume()
         self.wait(lambda: "restarting the member" in a.log())
         self.assertTrue(self.has(a))
         a.stop()
@@ -137,9 +136,9 @@ class PassingFaultTest(OutageCase):
 
     def test_a_running_member_does_not_go_on_from_an_older_copy(self):
         def paused(command):
-            a.process.send_signal(signal.SIGSTOP)
+            a.pause()
             self.assertEqual(run("sh", "-c", command).returncode, 0)
-            a.process.send_signal(signal.SIGCONT)
+            a.resume()
 
         (a,) = self.launch(*self.static(1))
         for key, part in ("whole", a.name), ("log", a.name + "/log"):
@@ -250,10 +249,10 @@ class ConsentTest(OutageCase):
     def test_an_unused_token_ends_with_its_outage(self):
         a, b, c = self.launch(*self.members(3, *QUICK, "--recover-file=token"))
         for member in a, b:
-            member.process.send_signal(signal.SIGSTOP)
+            member.pause()
         token = self.advice(r"write (\S+) into token of n11", c)[1]
         for member in a, b:
-            member.process.send_signal(signal.SIGCONT)
+            member.resume()
         self.ready(a, b, c)
         c.stop()
         write("token", token)
@@ -280,12 +279,12 @@ class ConsentTest(OutageCase):
         # The majority is only cut off while the member is recovered.
         self.launch(a, b)
         for member in a, b:
-            member.process.send_signal(signal.SIGSTOP)
+            member.pause()
         c.set(self.advice(r"--recover=\S+", c)[0])
         c.stop()
         self.launch(c)
         for member in a, b:
-            member.process.send_signal(signal.SIGCONT)
+            member.resume()
         self.assertEqual(c.process.wait(120), 1)
         self.assertIn("two majorities serve", c.log())
         self.put(a)
@@ -530,10 +529,10 @@ class IdentityTest(OutageCase):
         a.set("--initial-cluster-state=existing")
         a.launch()
         self.says(a, "forbids a new cluster")
-        a.process.send_signal(signal.SIGSTOP)
+        a.pause()
         os.rename(a.name, "mount-point")
         os.rename("volume", a.name)
-        a.process.send_signal(signal.SIGCONT)
+        a.resume()
         self.assertTrue(self.has(a))
 
     def test_a_joiner_that_cannot_be_called_back_is_not_admitted(self):
@@ -572,9 +571,9 @@ class IdentityTest(OutageCase):
         self.put(members[0])
         for member, copy in zip(members, copies):
             self.assertTrue(self.has(member))
-            member.process.send_signal(signal.SIGSTOP)
+            member.pause()
             shutil.copytree(member.name, copy.name, symlinks=copy is copies[2])
-            member.process.send_signal(signal.SIGCONT)
+            member.resume()
         self.refuses(copies[0], "was found running elsewhere")
         self.refuses(copies[2], "in use by another process")
         members[0].stop()

@@ -1,16 +1,9 @@
 """A cluster is not begun a second time unasked, and two sides that meet do not both go on (docs/outage.md)."""
 
-import signal
-
 from harness import KEELCTL, must
 from members import lose
 from older_copies_test import copy, without_notes
 from outage_test import QUICK, OutageCase, kill, set_aside
-
-
-def send(number, *members):
-    for member in members:
-        member.process.send_signal(number)
 
 
 def restore(*members):
@@ -28,10 +21,10 @@ class TwoSidesTest(OutageCase):
         self.put(member, "recovered")
 
     def serve_unseen(self, paused, *others):
-        send(signal.SIGSTOP, paused)
+        paused.pause()
         self.launch(*others)
         self.put(others[0], "other side")
-        send(signal.SIGCONT, paused)
+        paused.resume()
 
     def test_a_former_majority_that_has_started_unseen_stops_and_keeps_its_writes(self):
         a, b, c = self.launch(*self.members(3, *QUICK))
@@ -45,15 +38,17 @@ class TwoSidesTest(OutageCase):
 
     def test_a_cut_off_majority_outranks_a_token_also_after_restarts(self):
         a, b, c = self.launch(*self.members(3, *QUICK))
-        send(signal.SIGSTOP, a, b)
+        a.pause()
+        b.pause()
         self.recover(c)
-        send(signal.SIGSTOP, c)
-        send(signal.SIGCONT, a, b)
+        c.pause()
+        a.resume()
+        b.resume()
         self.put(a)
         for member in a, b:
             kill(member)
             self.launch(member)
-        send(signal.SIGCONT, c)
+        c.resume()
         self.says(c, "choose the side to keep")
         kill(a, b)
         self.launch(a, b)

@@ -8,7 +8,7 @@ import struct
 import threading
 import urllib.request
 
-from harness import KEELCTL, Case, b64, eventually, read, released
+from harness import KEELCTL, Case, b64, eventually, pause, read, released
 from kazoo.client import KazooClient
 from kazoo.security import make_acl
 from moving import ETCD, MoveCase, do_all, revision
@@ -209,7 +209,7 @@ class Objects(LayerCase):
         source.kill()
         source.up()
         change("put lost v", "put last v")
-        mirror.send_signal(signal.SIGSTOP)
+        pause(mirror)
         source.kill()
         source.set("--data-dir=restored")
         source.do("snapshot", "restore", "backup", *(f"--{name}={source.settings[name]}" for name in ("name", "data-dir", "initial-cluster", "initial-advertise-peer-urls")))

@@ -186,7 +186,7 @@ class AgentTest(DiscoveryCase):
         eventually(lambda: len(agent.get("health/service/consul")) == 3)
         session, waiting = agent.session(), agent.watch("kv/a?raw")
         (used,) = eventually(lambda: [member for member in members if member.metric("keel_client_waiters") == 2])
-        used.process.send_signal(signal.SIGSTOP)
+        used.pause()
         members[0].consul.put("kv/a", "new")
         self.assertEqual(Answer(waiting).text, "new")
         agent.put(f"session/renew/{session}")
