@@ -4,6 +4,7 @@
 #include <mutex>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -148,6 +149,24 @@ class RaftLogImpl final : public RaftLog {
   }
 
   absl::Status Scrub(const ScrubPace& pace) const override {
+    return NoteIfDamage(
+        CheckSegments([&](const Segment& segment, uint64_t end) { return ScrubSegment(disk_, segment, end, pace); }));
+  }
+
+  absl::Status CheckFilesExist() const override {
+    return CheckSegments([this](const Segment& segment, uint64_t) {
+      const absl::Status opened = disk_.Open(segment.path).status();
+      return absl::IsNotFound(opened) ? absl::DataLossError(absl::StrCat(segment.path, " is missing")) : opened;
+    });
+  }
+
+  absl::Status damage() const override {
+    std::lock_guard<std::mutex> lock(mu_);
+    return damage_;
+  }
+
+ private:
+  absl::Status CheckSegments(absl::FunctionRef<absl::Status(const Segment&, uint64_t end)> check) const {
     // One segment at a time is held, since an open file keeps its disk space. Those begun meanwhile are left out.
     const uint64_t newest = [this] {
       std::lock_guard<std::mutex> lock(mu_);
@@ -161,20 +180,14 @@ class RaftLogImpl final : public RaftLog {
       const std::shared_ptr<const Segment> segment = segments_.all()[sequence - oldest()];
       const uint64_t end = segment->end;
       lock.unlock();
-      const absl::Status status = ScrubSegment(disk_, *segment, end, pace);
+      const absl::Status status = check(*segment, end);
       lock.lock();
       const bool was_recycled = sequence < oldest();
       lock.unlock();
-      if (!status.ok() && !was_recycled) return NoteIfDamage(status);
+      if (!status.ok() && !was_recycled) return status;
     }
   }
 
-  absl::Status damage() const override {
-    std::lock_guard<std::mutex> lock(mu_);
-    return damage_;
-  }
-
- private:
   // Brings the segments under the current key. An idle log is never truncated, so they would otherwise stay for ever.
   // It also shrinks the nearly empty ones, of which every start of an encrypted log may leave one.
   absl::Status RewriteClosedSegments() {

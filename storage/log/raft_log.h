@@ -94,6 +94,8 @@ class RaftLog : public raft::StableStore {
 
   // Reads every record from the device and checks it. kDataLoss: damage. Thread-safe, may overlap everything.
   virtual absl::Status Scrub(const ScrubPace& pace) const = 0;
+  // Returns kDataLoss if a segment is no longer in its place. That does not count as damage(). Thread-safe.
+  virtual absl::Status CheckFilesExist() const = 0;
   // The first damage that Read() or Scrub() has met, or OK. Thread-safe.
   virtual absl::Status damage() const = 0;
 };

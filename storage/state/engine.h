@@ -154,6 +154,7 @@ class Engine {
   virtual absl::Status Checkpoint(const std::string& dir) = 0;
   // Reads the files from the device and checks them. An engine without files has nothing to do.
   virtual absl::Status Scrub(const ScrubPace& /*pace*/) const { return absl::OkStatus(); }
+  virtual absl::Status CheckFilesExist() const { return absl::OkStatus(); }
   // See StateStore::RewriteTable().
   virtual absl::Status RewriteTable(const std::string& path) { return absl::NotFoundError(path); }
   // The database will be removed: what is not durable yet need not become so when it closes.

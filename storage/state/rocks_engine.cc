@@ -404,6 +404,7 @@ class RocksEngine final : public Engine {
   absl::Status Reclaim() override;
   absl::Status Checkpoint(const std::string& dir) override;
   absl::Status Scrub(const ScrubPace& pace) const override { return ScrubDatabase(db_.get(), pace); }
+  absl::Status CheckFilesExist() const override { return storage::CheckFilesExist(db_.get()); }
   absl::Status RewriteTable(const std::string& path) override;
   void Abandon() override;
 
@@ -602,7 +603,7 @@ absl::Status RocksEngine::Checkpoint(const std::string& dir) {
   std::unique_ptr<rocksdb::Checkpoint> checkpoint(raw);
   // 0: flush first, whatever the size of the log that we do not have.
   status = checkpoint->CreateCheckpoint(dir, 0);
-  if (!status.ok()) KEEL_RETURN_IF_ERROR(CheckFilesExist(db_.get()));
+  if (!status.ok()) KEEL_RETURN_IF_ERROR(CheckFilesExist());
   return FromRocks(status, absl::StrCat("checkpoint to ", dir));
 }
 

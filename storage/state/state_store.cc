@@ -91,6 +91,7 @@ class StateStoreImpl final : public StateStore {
     if (medium_->disk() != nullptr) KEEL_RETURN_IF_ERROR(NoteIfDamage(CurrentGeneration(options_.dir).status()));
     return NoteIfDamage(Current()->engine().Scrub(pace));
   }
+  absl::Status CheckFilesExist() const override { return Current()->engine().CheckFilesExist(); }
   absl::Status damage() const override { return signal_->damage(); }
   absl::Status NoteIfDamage(absl::Status status) const override { return signal_->NoteIfDamage(std::move(status)); }
 

@@ -288,6 +288,8 @@ class StateStore {
 
   // Reads the state's files from the device and checks them. kDataLoss: damage. Any thread.
   virtual absl::Status Scrub(const ScrubPace& /*pace*/) const { return absl::OkStatus(); }
+  // Returns kDataLoss if a file is no longer in its place. That does not count as damage(). Any thread.
+  virtual absl::Status CheckFilesExist() const { return absl::OkStatus(); }
   // The first damage that a read, a scrub or background work has met, or OK.
   virtual absl::Status damage() const { return absl::OkStatus(); }
   // A checkpoint shares the state's files, so its reader passes its errors through here.

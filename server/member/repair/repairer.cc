@@ -17,6 +17,7 @@ namespace keel::server {
 namespace {
 
 constexpr absl::Duration kRepairPoll = absl::Milliseconds(100);
+constexpr absl::Duration kFilesPoll = absl::Seconds(2);
 // The election timeouts between attempts to transfer leadership. Each attempt may block writes for one timeout.
 constexpr int kTimeoutsBetweenAttempts = 2;
 
@@ -95,6 +96,7 @@ absl::Status Repairer::Damage() const {
 absl::Status Repairer::Health() const {
   if (awaits_repair_)
     return absl::DataLossError("the member has lost data and abstains until a leader has repaired it; see its log");
+  if (lacks_files_) return absl::DataLossError("files of the member are missing; see its log");
   return Damage().ok() ? absl::OkStatus() : absl::DataLossError("the member's data is damaged; see its log");
 }
 
@@ -107,8 +109,24 @@ absl::Duration Repairer::Step() {
   }
   if (awaits_repair_) WatchAbstention(status.core);
   if (!awaits_repair_ && member_->HasCaughtUp()) WatchOwnAlarm();
-  if (const absl::Status damage = Damage(); !damage.ok()) Repair(damage, status);
+  WatchFiles();
+  if (const absl::Status damage = Damage(); !damage.ok() || lacks_files_)
+    Repair(damage.ok() ? absence_ : damage, status);
   return has_ended_ ? Job::kUntilWoken : kRepairPoll;
+}
+
+// A deleted file still takes writes and syncs, but the next start would not find them. It may only be hidden by a
+// mount, so the member is sound again as soon as it is back.
+void Repairer::WatchFiles() {
+  const absl::Time now = member_->clock->Now();
+  if (now < next_look_) return;
+  next_look_ = now + kFilesPoll;
+  absl::Status look = data_.store->CheckFilesExist();
+  lacks_state_ = absl::IsDataLoss(look);
+  if (!lacks_state_) look = data_.log->CheckFilesExist();
+  lacks_files_ = absl::IsDataLoss(look) && absl::IsDataLoss(absence_);
+  absence_ = std::move(look);
+  if (!lacks_files_ && Damage().ok()) has_logged_damage_ = has_followed_ = false;
 }
 
 void Repairer::RecordPeers() {
@@ -148,16 +166,27 @@ void Repairer::WatchOwnAlarm() {
 }
 
 void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status) {
-  if (!std::exchange(has_logged_damage_, true)) {
-    KEEL_LOG_ERROR(
-        "found damage in this member's data; it is not ready, and is repaired once the others can do without it",
-        {{"damage", std::string(damage.message())}});
-  }
   const auto is_connected = [this](raft::MemberId id) { return peers_->connected_since(id) != absl::InfiniteFuture(); };
   const bool has_failed = has_failed_;
   has_followed_ = has_followed_ || (status.core.leader != raft::kNobody && status.core.leader != status.core.id);
   const RepairStep step = NextRepairStep(status.core, has_failed, is_connected, has_followed_);
+  // A restart would close the deleted files of the state, and with them the last copy of their keys.
+  const bool is_last_copy = step == RepairStep::kHalt && lacks_state_ && Damage().ok();
+  if (!std::exchange(has_logged_damage_, true)) {
+    KEEL_LOG_ERROR(
+        is_last_copy
+            ? "the state of this member is missing; mount it, or copy the keys out while this process has it open"
+            : "found damage in this member's data; it is not ready, and is repaired once the others can do without it",
+        {{"damage", std::string(damage.message())}});
+  }
+  if (is_last_copy) return;
   const absl::Time now = member_->clock->Now();
+  // The former leader may be damaged too. It can leave only if it does not get the leadership back before its turn.
+  const bool leads = status.core.role == raft::Role::kLeader;
+  if (!std::exchange(has_led_, leads) && leads && has_followed_) {
+    next_attempt_ = now + kTimeoutsBetweenAttempts * options_.election_timeout +
+                    absl::Seconds(status.core.membership.voters.size());
+  }
   // Waiting after a leadership transfer also lets the new leader learn which followers are being repaired.
   if (step == RepairStep::kWait || (now < next_attempt_ && !has_failed)) return;
   if (step == RepairStep::kHandOver) {
@@ -166,6 +195,7 @@ void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
     next_attempt_ = now + kTimeoutsBetweenAttempts * options_.election_timeout;
     return member_->node->TransferLeadership(successor, next_attempt_, [](const absl::Status&) {});
   }
+  if (step == RepairStep::kRestart && !has_failed && !MayLeaveAt(status.core, absl::Now())) return;
   // Keeps running if the operator has accepted the damage, so that the intact data can be read.
   if (step == RepairStep::kHalt && data_.damage.is_accepted && !has_failed) return;
   has_ended_ = true;

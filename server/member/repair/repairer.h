@@ -56,6 +56,7 @@ class Repairer {
   void AddMetrics();
   absl::Duration Step();
   void RecordPeers();
+  void WatchFiles();
   void WatchAbstention(const raft::CoreStatus& status);
   void WatchOwnAlarm();
   void Repair(const absl::Status& damage, const raft::NodeStatus& status);
@@ -68,13 +69,18 @@ class Repairer {
   std::atomic<bool> awaits_repair_;  // The member started with lost data, and a leader has not repaired it yet.
   std::atomic<bool> has_diverged_{false};
   std::atomic<bool> has_failed_ = false;
-  std::atomic<int64_t> repaired_at_ = 0;  // In Unix seconds.
+  std::atomic<bool> lacks_files_ = false;  // Two looks in a row have missed a file.
+  std::atomic<int64_t> repaired_at_ = 0;   // In Unix seconds.
 
   // Only the background job uses these fields.
   std::vector<PeerStart> recorded_peers_;
-  bool has_new_state_;  // The state is new, so an existing CORRUPT alarm is about the old state.
+  bool has_new_state_;        // The state is new, so an existing CORRUPT alarm is about the old state.
+  absl::Status absence_;      // It names the file that the last look has missed.
+  bool lacks_state_ = false;  // That file belongs to the state.
+  absl::Time next_look_ = absl::InfinitePast();
   bool has_logged_damage_ = false;
   bool has_followed_ = false;  // As in NextRepairStep().
+  bool has_led_ = false;       // The member was the leader at the last step of the repair.
   bool has_ended_ = false;
   absl::Time next_attempt_ = absl::InfinitePast();  // When to retry a leadership transfer or disarming the alarm.
 

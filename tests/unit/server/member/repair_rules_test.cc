@@ -1,6 +1,7 @@
 #include "server/member/repair/repair_rules.h"
 
 #include <gtest/gtest.h>
+#include <string>
 
 namespace keel::server {
 namespace {
@@ -30,6 +31,20 @@ TEST_F(RepairRulesTest, AFollowerKeepsItsDataWhileTheClusterNeedsIt) {
   status_.leader = raft::kNobody;
   EXPECT_EQ(Step(), RepairStep::kWait);
   EXPECT_EQ(Step(/*has_failed=*/true), RepairStep::kRestart);
+}
+
+TEST_F(RepairRulesTest, VotersTakeTurnsWithAPauseBetweenThem) {
+  std::string turns;
+  for (int64_t quarter = 0; quarter < 14; ++quarter) {
+    for (const uint64_t id : {1, 2, 3}) {
+      status_.id = raft::MemberId(id);
+      if (MayLeaveAt(status_, absl::FromUnixMillis(250 * quarter))) turns += std::to_string(id);
+    }
+    turns += ".";
+  }
+  EXPECT_EQ(turns, "1.1...2.2...3.3...1.1.");
+  status_.id = raft::MemberId(4);
+  EXPECT_TRUE(MayLeaveAt(status_, absl::FromUnixMillis(500)));
 }
 
 TEST_F(RepairRulesTest, ALeaderThatMustStayHandsOverOnlyOnce) {

@@ -1,0 +1,48 @@
+"""A running member notices that its files are gone, and gives up nothing that only its process holds (docs/damage.md)."""
+
+import glob
+import os
+import shutil
+
+from outage_test import OutageCase, kill
+
+
+def delete(member, pattern):
+    files = glob.glob(f"{member.name}/{pattern}")
+    assert files, pattern
+    for file in files:
+        os.remove(file)
+
+
+class DeletedFilesTest(OutageCase):
+    def test_members_replace_deleted_files_before_a_crash_can_lose_them(self):
+        a, _, _ = members = self.launch(*self.static(3))
+        self.put(a)
+        for member in members:
+            delete(member, "log/*.log")
+        self.wait(lambda: all("has been repaired" in member.log() for member in members))
+        self.ready(*members)
+        delete(a, "state/gen-*/*.sst")
+        self.wait(lambda: a.log().count("has been repaired") > 1)
+        kill(*members)
+        self.assertTrue(all(map(self.has, self.launch(*members))))
+
+    def test_a_single_member_keeps_the_writes_of_a_deleted_log(self):
+        (a,) = self.launch(*self.static(1))
+        self.put(a)
+        delete(a, "log/*.log")
+        a.set(self.advice(r"--accept-data-loss=\S+", a)[0])
+        kill(a)
+        self.assertTrue(self.has(*self.launch(a)))
+
+    def test_a_single_member_serves_a_state_that_is_gone_and_needs_no_command_if_it_returns(self):
+        (a,) = self.launch(*self.static(1))
+        self.put(a)
+        os.rename(a.name, "away")
+        self.says(a, "copy the keys out")
+        os.rename("away", a.name)
+        self.ready(a)
+        shutil.rmtree(a.name)
+        self.wait(lambda: a.probe("/readyz") != 200)
+        self.assertIn("kept", a.do("get", "kept"))
+        self.assertNotIn("restarting the member", a.log())
