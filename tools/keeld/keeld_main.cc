@@ -5,13 +5,16 @@
 
 #include <atomic>
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <exception>
 #include <iostream>
 #include <memory>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -49,6 +52,25 @@ int Fail(const char* message, const absl::Status& status) {
   Log(LogLevel::kFatal, __FILE__, __LINE__, message, {{"error", std::string(status.message())}});
   FlushLog();
   return kExitFailure;
+}
+
+// Lets the limits of the process end it with their cause.
+void NameLimits() {
+  std::signal(SIGXFSZ, [](int) {});  // The write then fails with EFBIG. Commands would inherit SIG_IGN.
+  // Any library may start a thread, so no call site can catch this exception.
+  static const std::terminate_handler usual = std::set_terminate([] {
+    try {
+      if (std::current_exception() != nullptr) throw;
+    } catch (const std::system_error& error) {
+      if (error.code() == std::errc::resource_unavailable_try_again) {
+        LogFatal(absl::ResourceExhaustedError(
+            "the process cannot start a thread; raise its limit of processes or memory (ulimit -u, or TasksMax)"));
+        _exit(kExitFailure);
+      }
+    } catch (...) {  // The usual handler describes it.
+    }
+    usual();
+  });
 }
 
 sigset_t StopSignals() {
@@ -161,6 +183,7 @@ std::optional<Ending> RunMember(const server::Config& config, StopSignal* stop) 
 }
 
 int Run(CommandLine line) {
+  NameLimits();
   const absl::Status log = ConfigureLog({.level = line.config.log_level,
                                          .format = line.config.log_format,
                                          .outputs = line.config.log_outputs,

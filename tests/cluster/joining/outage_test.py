@@ -233,6 +233,14 @@ class PassingFaultTest(OutageCase):
             self.assertIn("raise the limit", a.log().splitlines()[-1])
             limit += 12
 
+    def test_the_limits_on_threads_and_on_the_size_of_files_are_named(self):
+        # Root is exempt from the limit on processes, but no thread gets a stack that exceeds the address space.
+        for limits, text in ("--fsize=1000000", "File too large"), (f"--as={1 << 34} --stack={1 << 35}", "cannot start a thread"):
+            (a,) = self.static(1)
+            self.assertFalse(a.start("prlimit", *limits.split()))
+            self.assertEqual(a.process.returncode, 1, a.log())
+            self.assertIn(text, a.log().splitlines()[-1])
+
     def test_the_only_log_with_a_write_outlives_its_state(self):
         a, b, c = self.launch(*self.static(3))
         c.stop()
