@@ -84,13 +84,15 @@ Autopilot::Step Autopilot::Next() const {
 }
 
 // The size follows the settings once all voters that are present agree on a value, and one of them has changed to it
-// since the last adoption. So neither a stale file nor an unchanged flag undoes a change.
+// since the last adoption or resize. So neither a stale file nor an unchanged flag undoes a change.
 Autopilot::Step Autopilot::AdoptSize() const {
   const uint32_t size = facts_.declared_size;
   bool is_new = false;
   size_t voters = 0;
   for (const storage::MemberRecord& member : facts_.view.members) {
-    if (!member.votes() || !IsPresent(member.id)) continue;
+    // A voter that merely restarts must not lose its say in its own removal.
+    const absl::Duration restart = size < facts_.layout.size() ? options_.stable : absl::ZeroDuration();
+    if (!member.votes() || IsAbsent(member.id, restart)) continue;
     const joining::Profile& profile = ProfileOf(facts_.layout, member.id);
     if (profile.declared_size() != size) return {};
     is_new = is_new || profile.declared_at() > facts_.layout.declared_at();
@@ -107,11 +109,17 @@ Autopilot::Step Autopilot::AdoptSize() const {
 Autopilot::Step Autopilot::Shrink() const {
   if (facts_.layout.size() == 0 || Seats() <= WantedSize()) return {};
   const std::vector<storage::MemberRecord>& members = facts_.view.members;
-  const storage::MemberRecord& last = *std::find_if(members.rbegin(), members.rend(), HasSeat);
-  // A newcomer's name is not known yet, and may be among the lowest.
-  if (last.awaits_vote && last.name.empty()) return {};
-  if (!HasQuorumWithout(last.id) || (last.votes() && Voters() <= WantedSize())) return {};
-  if (last.id != facts_.view.self) return Removal(last, "is beyond the cluster's size");
+  const storage::MemberRecord* last = nullptr;  // The highest name beyond the size that the quorum can do without.
+  size_t kept = 0;
+  for (const storage::MemberRecord& member : members) {
+    if (!HasSeat(member)) continue;
+    // A newcomer's name is not known yet, and may be among the lowest.
+    if (member.awaits_vote && member.name.empty()) return {};
+    if (kept == WantedSize() && HasQuorumWithout(member.id)) last = &member;
+    if (kept < WantedSize() && !IsDead(member.id)) ++kept;
+  }
+  if (last == nullptr || (last->votes() && Voters() <= WantedSize())) return {};
+  if (last->id != facts_.view.self) return Removal(*last, "is beyond the cluster's size");
   for (const storage::MemberRecord& member : members) {
     if (!member.votes() || !IsCaughtUp(member.id, absl::ZeroDuration())) continue;
     return {.what = absl::StrCat("handed leadership to ", NameOrId(member),
@@ -184,7 +192,7 @@ absl::StatusOr<MemberPlan> Autopilot::Admit(const joining::Request& request, uin
     const bool has_address = std::ranges::find_first_of(member.peer_urls, urls) != member.peer_urls.end();
     if (member.name != request.name() && !has_address) continue;
     if (member.name.empty() && member.directory.id == 0) return MemberPlan{.newcomer = member.id};
-    if (former != 0 || (!member.name.empty() && member.name != request.name())) {
+    if (former != 0 || (!member.name.empty() && member.name != request.name() && !IsDead(member.id))) {
       return refuse("another member is listed at ", absl::StrJoin(urls, ","),
                     "; correct --name, or run `keelctl member remove` for that member");
     }

@@ -76,7 +76,10 @@ command::Command LayoutCommand(const joining::LayoutChange& change) {
 
 void ChangeLayout(const joining::LayoutChange& change, uint64_t index,
                   const std::vector<storage::MemberRecord>& members, joining::Layout* layout) {
-  if (change.has_size()) layout->set_size(change.size());
+  if (change.has_size()) {
+    layout->set_size(change.size());
+    layout->set_declared_at(index);  // The command overrules settings that only some members have changed so far.
+  }
   if (change.has_declared_size() && change.declared_size() != layout->declared_size()) {
     layout->set_size(change.declared_size());
     layout->set_declared_size(change.declared_size());

@@ -85,6 +85,27 @@ TEST_F(AutopilotTest, ShrinkingTakesTheHighestNumberAndKeepsAQuorum) {
   EXPECT_EQ(After(1), "") << "a replacement has yet to say its name";
 }
 
+TEST_F(AutopilotTest, ShrinkingBeginsWithAnAbsentMemberIfTheQuorumNeedsTheHighest) {
+  facts_.layout.set_size(1);
+  facts_.view.connected.erase(2);
+  EXPECT_THAT(After(1), HasSubstr("removed member n2"));
+}
+
+TEST_F(AutopilotTest, ARestartCompletesNoHalfChangedSettingAndAResizeOverrulesIt) {
+  Declare(1, 1);
+  Declare(2, 1);
+  facts_.view.connected.erase(3);
+  EXPECT_EQ(After(9), "");
+  EXPECT_THAT(After(1), HasSubstr("size to 1"));
+  joining::LayoutChange resize;
+  resize.set_size(3);
+  server::ChangeLayout(resize, ++index_, facts_.view.members, &facts_.layout);
+  EXPECT_EQ(After(1), "");
+  Declare(3, 1);
+  facts_.view.connected[3] = absl::Hours(1);
+  EXPECT_THAT(After(1), HasSubstr("size to 1"));
+}
+
 TEST_F(AutopilotTest, ADeadVoterStaysUntilItsReplacementVotes) {
   facts_.view.connected.erase(3);
   Add(4).observer = true;
@@ -115,6 +136,8 @@ TEST_F(AutopilotTest, ANameIsTakenOverOnlyWhenItsMemberIsGone) {
   request.set_name("mistyped");
   request.set_peer_urls(0, "https://h3:1");
   EXPECT_THAT(autopilot_.Admit(request, 7).status().ToString(), HasSubstr("correct --name"));
+  After(90);
+  EXPECT_EQ(autopilot_.Admit(request, 7)->change.remove, std::vector{raft::MemberId(3)}) << "--remove-dead-after";
 }
 
 TEST_F(AutopilotTest, LeadershipGoesToTheBestFitZone) {
