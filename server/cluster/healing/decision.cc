@@ -60,6 +60,9 @@ class StartRules {
                                                   "--initial-cluster needs no such flag"
                                                 : "the last start had it too; remove the flag")};
   }
+  bool AsksToRecover() const {
+    return IsForced() || (!flags_.recover.empty() && flags_.recover == own_.recovery_token());
+  }
 
  private:
   using enum Decision::Step;
@@ -101,9 +104,6 @@ class StartRules {
     const bool was_forced = (now_.record.was_forced() || now_.was_forced_since) && !flags_.holds_force;
     const bool is_spent = flags_.drills ? now_.record.is_drill() : was_forced || AwaitsFounding();
     return (flags_.forces || flags_.drills) && own_.waits() && (!is_spent || HasUnfinishedRecovery(now_));
-  }
-  bool AsksToRecover() const {
-    return IsForced() || (!flags_.recover.empty() && flags_.recover == own_.recovery_token());
   }
   std::string LossToken(const std::string& incident) const { return LossTokenOf(own_, incident); }
   bool Accepts(const std::string& token) const { return flags_.Accept(token); }
@@ -213,8 +213,8 @@ class StartRules {
   // partition. It may take over from one that is newer and has fewer entries, such as old machines that have booted
   // first.
   Decision AsYielded(Decision decision, const Standing& winner) const {
-    const bool is_elder =
-        TenureOf(Fellows(winner, survey_)).since < std::max(own_.serves_since(), now_.record.started_at());
+    const bool is_elder = HasFoundedAgain(own_, winner) || TenureOf(Fellows(winner, survey_)).since <
+                                                               std::max(own_.serves_since(), now_.record.started_at());
     decision.yields =
         CouldHaveGoneOn() && (IsAlive(winner) || HasWaited()) && (is_elder || winner.last_index() >= own_.last_index());
     if (decision.yields) decision.witness = winner.name();
@@ -242,7 +242,7 @@ class StartRules {
     if (rival == nullptr || !IsAmongTheLiving() || !IsAlive(*rival)) return std::nullopt;
     return AsYielded(
         Decision{kWait, absl::StrCat("two majorities serve this cluster, and that of ", rival->name(),
-                                     " has served for longer; this side stops, and keeps its data (docs/outage.md)")},
+                                     " has come first; this side stops, and keeps its data (docs/outage.md)")},
         *rival);
   }
 
@@ -354,9 +354,9 @@ class StartRules {
   }
   Verdict YieldToOtherFounding() const {
     if (!flags_.joins) {
-      if (const Standing* const fork =
-              FindAnswer([](const Standing& other) { return !other.caller_is_forked().empty(); }))
-        return AsYielded({kRefuse, fork->caller_is_forked()}, *fork);
+      const Standing* const fork = FindAnswer(
+          [this](const Standing& other) { return !other.caller_is_forked().empty() && !HasFoundedAgain(other, own_); });
+      if (fork != nullptr) return AsYielded({kRefuse, fork->caller_is_forked()}, *fork);
       const Standing* const forced = FindAnswer([this](const Standing& other) {
         return other.caller_is_removed() && (other.has_leader() || Replaces(other));
       });
@@ -389,8 +389,7 @@ class StartRules {
     CutAncestry(own_.last_index(), &readable);
     return FindAnswer([&](const Standing& other) {
              const joining::Recovery& kept = other.recovery();
-             return Replaces(other) && kept.founding_id() == own_.founding_id() &&
-                    LogEnd(own_) <= std::pair(kept.last_term(), kept.last_index()) &&
+             return Replaces(other) && kept.founding_id() == own_.founding_id() && LogEnd(own_) <= LogEnd(kept) &&
                     !MayHaveForked(readable, other.ancestry()) &&
                     (own_.log() != Standing::MISSING || own_.synced_index() <= kept.last_index());
            }) == nullptr;
@@ -451,6 +450,11 @@ class StartRules {
     if (newer != nullptr) return newer->name() + " holds later writes";
     if (const Standing* const restored = fellows_.RestoredBeyond(kept->last_index()); restored != nullptr)
       return restored->name() + " has been restored from a backup with later writes";
+    // Two recoveries would make two clusters. Of equal logs, all members choose the same one.
+    const Standing* const chosen = fellows_.Newest([this](const Standing& other) {
+      return &other == &own_ || (other.asks_to_recover() && !other.recovery_token().empty());
+    });
+    if (AsksToRecover() && chosen != &own_) return chosen->name() + " holds the same writes, and recovers with them";
     // A token comes with advice that names this loss, but the flag does not.
     const Standing* const further = fellows_.Newest([this](const Standing& other) {
       return &other != &own_ && other.log() != Standing::SOUND && other.synced_index() > own_.last_index();
@@ -502,7 +506,7 @@ class StartRules {
     if (!accepts && !AsksToRecover()) return std::nullopt;
     if (const std::string objection = Objection(); !objection.empty()) {
       if (IsForced() && IsOutage()) {
-        return Decision{kRefuse, absl::StrCat("--force-new-cluster would lose more than it must: ", objection,
+        return Decision{kRefuse, absl::StrCat("--force-new-cluster is refused, because ", objection,
                                               "; start without the flag, and run `keelctl doctor`")};
       }
       if (own_.is_set_back()) return RunOlderCopy();
@@ -529,7 +533,7 @@ class StartRules {
   Decision Lost(const char* advice) const {
     std::string reason = absl::StrCat(now_.damage, ". ", advice);
     if (own_.archived_index() > 0) absl::StrAppend(&reason, ". The archive reaches entry ", own_.archived_index());
-    if (HasLogForRestore(own_)) absl::StrAppend(&reason, ". ", HowToUseLog(own_, own_));
+    if (HasLogForRestore(own_)) absl::StrAppend(&reason, ". To lose least, ", HowToUseLog(own_, own_, own_));
     if (!own_.loss_token().empty() && IsOutage()) {
       absl::StrAppend(&reason, ". To go on with what is left up to entry ", own_.last_index(),
                       ", at the risk of losing acknowledged writes, start this member once with --accept-data-loss=",
@@ -548,9 +552,7 @@ class StartRules {
 void RememberRecovery(const Situation& now, joining::Record* record) {
   if (HasUnfinishedRecovery(now) && IsOnlyVoter(now.own)) return;
   record->set_recovers(true);
-  record->mutable_recovery()->set_founding_id(now.own.founding_id());
-  record->mutable_recovery()->set_last_term(now.own.last_term());
-  record->mutable_recovery()->set_last_index(now.own.last_index());
+  *record->mutable_recovery() = EndOfData(now.own);
   // A crash may have kept the last recovery from the layout, so that one is kept too.
   auto& former = *record->mutable_former_foundings();
   if (!now.flags.joins || now.own.founding_id() == 0 || absl::c_linear_search(former, now.own.founding_id())) return;
@@ -583,10 +585,12 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
 
 std::string SharedAddressText(const std::string& url) {
   return absl::StrCat("--drill needs ports of its own, but an original member has that of ", url,
-                      "; choose other ports, as with --address");
+                      "; choose other ports, as with --address, or remove --drill to start the member itself");
 }
 
 Decision Decide(const Situation& situation, const Survey& survey) { return StartRules(situation, survey).Apply(); }
+
+bool AsksToRecover(const Situation& situation) { return StartRules(situation, Survey()).AsksToRecover(); }
 
 void Remember(const Situation& situation, const Survey& survey, const Decision& decision, joining::Record* record) {
   using enum Decision::Step;
@@ -603,6 +607,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (decision.step == kMarkCopy) record->set_is_copy(true);
   if (decision.step == kLeave) {
     record->set_leaves(true);
+    if (HasAdmittedState(own)) *record->mutable_former_data() = EndOfData(own);
     record->clear_former_peer_urls();
     for (const Standing& other : survey.answers) {
       if (other.cluster_id() == own.cluster_id()) record->mutable_former_peer_urls()->MergeFrom(other.peer_urls());
@@ -616,6 +621,7 @@ joining::Record RecordAfterLeaving(const joining::Record& record) {
   joining::Record kept;
   kept.set_has_left(true);
   *kept.mutable_former_peer_urls() = record.former_peer_urls();
+  if (record.has_former_data()) *kept.mutable_former_data() = record.former_data();
   return kept;
 }
 

@@ -99,6 +99,9 @@ struct Decision {
 
 Decision Decide(const Situation& situation, const Survey& survey);
 
+// Returns the value of Standing.asks_to_recover.
+bool AsksToRecover(const Situation& situation);
+
 // Returns the refusal for a drill with this Situation::shared_address.
 std::string SharedAddressText(const std::string& url);
 

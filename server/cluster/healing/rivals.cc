@@ -26,6 +26,16 @@ Tenure TenureOf(const Fellows& side) {
   return tenure;
 }
 
+bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& lister) {
+  const auto is_former_self = [&founder](const joining::Standing::Member& listed) {
+    return listed.id() == founder.member_id() && listed.directory_id() != 0 &&
+           listed.directory_id() != founder.directory_id();
+  };
+  return founder.founding_id() != lister.founding_id() && IsOnlyVoter(founder) && !founder.has_recovery() &&
+         !founder.owes_rollback() && founder.rollback_index() == 0 && lister.voters_size() > 2 &&
+         absl::c_any_of(lister.members(), is_former_self);
+}
+
 const joining::Standing* ElderRival(const joining::Standing& own, const Survey& survey) {
   const Fellows ours(own, survey);
   // A version before 0.4 does not tell since when it serves.
@@ -38,6 +48,8 @@ const joining::Standing* ElderRival(const joining::Standing& own, const Survey& 
     const Fellows theirs(other, survey);
     // Sides that have removed each other's members are separate clusters.
     if (!ClaimsMemberOf(own, theirs) && !ClaimsMemberOf(other, ours)) continue;
+    if (HasFoundedAgain(other, own)) continue;
+    if (HasFoundedAgain(own, other)) return &other;
     // Both sides compare the same numbers, so wrong clocks can change which side yields, but cannot make both yield.
     if (TenureOf(theirs).since < TenureOf(ours).since) return &other;
   }

@@ -17,7 +17,11 @@ struct Tenure {
 };
 Tenure TenureOf(const Fellows& side);
 
-// Returns a member that has a leader, and whose side has served for longer than that of `own`, or null.
+// Returns true if `founder` is a member of the cluster of `lister` that has lost its directory, and has begun empty and
+// alone under its first flags. Nobody has consented to that, so it outranks no majority, however long it has served.
+bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& lister);
+
+// Returns a member that has a leader, and whose side outranks that of `own`, or null.
 const joining::Standing* ElderRival(const joining::Standing& own, const Survey& survey);
 
 }  // namespace keel::server

@@ -87,6 +87,8 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   standing->set_is_superseded(record.is_superseded());
   if (record.is_superseded()) standing->clear_is_set_back();
   if (record.leaves() || record.is_copy()) standing->set_is_outside(true);
+  if (record.has_former_data()) *standing->mutable_former_data() = record.former_data();
+  if (standing->is_outside() && HasAdmittedState(*standing)) *standing->mutable_former_data() = EndOfData(*standing);
   if (!HasState(*standing)) standing->clear_loss_token();
   if (!HasState(*standing) || standing->is_outside() || !standing->loss_token().empty()) return;
   std::string outage = absl::StrCat(standing->founding_id(), "/", standing->last_term(), "/", standing->last_index(),
@@ -94,6 +96,14 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   // A token from the time of the copy was not meant to lose what has been written since.
   if (standing->is_set_back()) absl::StrAppend(&outage, "/", standing->synced_index());
   standing->set_recovery_token(absl::StrFormat("%x-%08x", standing->member_id(), Crc32c(outage)));
+}
+
+joining::Recovery EndOfData(const Standing& member) {
+  joining::Recovery end;
+  end.set_founding_id(member.founding_id());
+  end.set_last_term(member.last_term());
+  end.set_last_index(member.last_index());
+  return end;
 }
 
 bool IsAt(const Standing::Member& listed, const Standing& process) {
@@ -112,6 +122,8 @@ bool IsFreshRestore(const Standing& member) {
 bool HasState(const Standing& member) {
   return member.membership_index() > 0 && (member.state() == Standing::SOUND || member.state() == Standing::DOUBTFUL);
 }
+
+bool HasAdmittedState(const Standing& member) { return HasState(member) && !AwaitsAdmission(member); }
 
 bool CanVote(const Standing& member) {
   // Version 0.3 shows its damage only by giving no token.
@@ -347,6 +359,17 @@ const Standing* Fellows::LongestOfFork() const {
 const Standing* Fellows::RestoredBeyond(uint64_t index) const {
   const auto best = std::ranges::max_element(restored_, {}, &Standing::applied_index);
   return best != restored_.end() && (*best)->applied_index() > index ? *best : nullptr;
+}
+
+const Standing* Fellows::NewestFormerMember(const Standing& member) const {
+  const Standing* newest = nullptr;
+  for (const Standing* const process : Archivists()) {
+    if (!process->has_former_data()) continue;
+    // A member that has just joined does not know its founding yet.
+    if (!AwaitsAdmission(member) && process->former_data().founding_id() != member.founding_id()) continue;
+    if (newest == nullptr || LogEnd(process->former_data()) > LogEnd(newest->former_data())) newest = process;
+  }
+  return newest;
 }
 
 const Standing* Fellows::Unsettled() const {

@@ -40,6 +40,10 @@ void DescribeRecord(const joining::Record& record, joining::Standing* standing);
 inline std::pair<uint64_t, uint64_t> LogEnd(const joining::Standing& member) {
   return {member.last_term(), member.last_index()};
 }
+inline std::pair<uint64_t, uint64_t> LogEnd(const joining::Recovery& end) {
+  return {end.last_term(), end.last_index()};
+}
+joining::Recovery EndOfData(const joining::Standing& member);
 // Returns true if the process runs at a peer URL of the listed member.
 bool IsAt(const joining::Standing::Member& listed, const joining::Standing& process);
 // Returns true if no founding has admitted the directory yet. A cluster that 0.1 has founded has the founding id zero.
@@ -48,6 +52,8 @@ bool AwaitsAdmission(const joining::Standing& member);
 bool IsFreshRestore(const joining::Standing& member);
 // Returns true if the member has a state that opens.
 bool HasState(const joining::Standing& member);
+// Returns true if it has such a state, and a founding has admitted its directory.
+bool HasAdmittedState(const joining::Standing& member);
 // Returns true if the member's data allows it to vote. IsVoter() says whether its membership does.
 bool CanVote(const joining::Standing& member);
 bool IsVoter(const joining::Standing& member);
@@ -109,6 +115,8 @@ class Fellows {
   const joining::Standing* LongestOfFork() const;
   // Returns a freshly restored member whose backup reaches beyond the entry `index`, or null.
   const joining::Standing* RestoredBeyond(uint64_t index) const;
+  // Returns the process with the newest Standing.former_data of the founding of `member`, or null.
+  const joining::Standing* NewestFormerMember(const joining::Standing& member) const;
   // Returns a member that cannot be weighed yet, or null. It cannot read its files, hides its log, or copies a state.
   const joining::Standing* Unsettled() const;
 

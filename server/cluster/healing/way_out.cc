@@ -19,7 +19,7 @@ constexpr char kRestoreSection[] = "(docs/outage.md, step 4)";
 std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, std::vector<std::string> absent) {
   std::vector<std::string> remedies;
   for (const joining::Standing& other : survey.answers) {
-    if (std::erase(absent, other.name()) > 0 && !other.has_yielded())
+    if (std::erase(absent, other.name()) > 0 && !other.has_yielded() && !other.has_former_data())
       remedies.push_back("start " + other.name() + " on its latest directory");
   }
   if (!absent.empty())
@@ -37,12 +37,15 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
   return remedies;
 }
 
-std::vector<std::string> AbsentMembers(const Fellows& fellows) {
-  const joining::Standing& lister = *std::ranges::max(fellows.all(), {}, [](const joining::Standing* member) {
+const joining::Standing& NewestLister(const Fellows& fellows) {
+  return *std::ranges::max(fellows.all(), {}, [](const joining::Standing* member) {
     return IsFreshRestore(*member) ? 0 : member->applied_index();
   });
+}
+
+std::vector<std::string> AbsentMembers(const Fellows& fellows) {
   std::vector<std::string> absent;
-  for (const joining::Standing::Member& listed : lister.members()) {
+  for (const joining::Standing::Member& listed : NewestLister(fellows).members()) {
     const auto is_it = [&listed](const joining::Standing* member) {
       return member->member_id() == listed.id() && !IsFreshRestore(*member);
     };
@@ -69,6 +72,7 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   if (!absent.empty())
     absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "),
                     " may have had more, also in an archive that no answering member sees");
+  if (absent.size() > fellows.all().size()) loss += "; so may any members that they have added, so ask those too";
   for (const joining::Standing* const member : fellows.all()) {
     if (member->log() != joining::Standing::SOUND && member->synced_index() == 0)
       absl::StrAppend(&loss, "; the lost log of ", member->name(),
@@ -106,8 +110,7 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
 
 // A recovery removes such a member, but an accepted loss keeps it.
 std::string RiskOfOlderMember(const Fellows& fellows) {
-  const joining::Standing& lister = *std::ranges::max(fellows.all(), {}, &joining::Standing::applied_index);
-  for (const joining::Standing::Member& listed : lister.members()) {
+  for (const joining::Standing::Member& listed : NewestLister(fellows).members()) {
     if (!listed.ignores_rollbacks() ||
         std::ranges::count(fellows.all(), listed.id(), &joining::Standing::member_id) > 0)
       continue;
@@ -169,6 +172,74 @@ std::string HowToSettle(const joining::Standing& member) {
   return "wait until a peer's state has been copied to " + member.name();
 }
 
+// Returns the member whose log would add most to a restore, or null if a token keeps as much, or the log does not reach
+// beyond the entry `held`. Such a log lacks a sound state, or has intact entries behind its damage.
+const joining::Standing* BestLogForRestore(const Fellows& fellows, uint64_t held) {
+  const joining::Standing* const sound = fellows.Newest(
+      [](const joining::Standing& each) { return each.state() == joining::Standing::SOUND && HasToken(each); });
+  const auto reach = [](const joining::Standing* each) {
+    return each->resumes_after() != 0 ? std::max(each->synced_index(), each->resumes_after() + 1) : each->last_index();
+  };
+  // The log that begins earliest wins a tie, because it can continue an older backup.
+  const auto rank = [&reach](const joining::Standing* each) { return std::pair(reach(each), ~each->log_start()); };
+  const joining::Standing* best = nullptr;
+  for (const joining::Standing* const each : fellows.all()) {
+    if (!HasLogForRestore(*each) || reach(each) <= std::max(held, sound != nullptr ? sound->last_index() : 0)) continue;
+    // Only the headers of the archive have been read, so a log that reaches as far may stand in for a damaged file.
+    if (reach(each) < fellows.BestArchivist().archived_index()) continue;
+    // A later term may have replaced the entries that this log has in excess.
+    if (each->resumes_after() == 0 && fellows.Newest([each](const joining::Standing& other) {
+          return other.log() == joining::Standing::SOUND && other.last_term() > each->last_term();
+        }) != nullptr)
+      continue;
+    if (best == nullptr || rank(each) > rank(best)) best = each;
+  }
+  return best;
+}
+
+// Returns the member whose log begins earliest among those that lead up to the log of `holder`. A member that has
+// joined the cluster lacks the first entries.
+const joining::Standing& EarliestLogFor(const joining::Standing& holder, const Fellows& fellows) {
+  const joining::Standing* earliest = &holder;
+  for (const joining::Standing* const each : fellows.all()) {
+    if (each->log() == joining::Standing::SOUND && !each->is_outside() && each->founding_id() == holder.founding_id() &&
+        each->log_start() < earliest->log_start() && each->last_index() >= holder.log_start())
+      earliest = each;
+  }
+  return *earliest;
+}
+
+// Returns the process that has lost its place with later writes than `best` and the archive hold, or null. `best` may
+// be null.
+const joining::Standing* BestFormerMember(const Fellows& fellows, const joining::Standing* best) {
+  const joining::Standing* const former = fellows.NewestFormerMember(best != nullptr ? *best : *fellows.all().front());
+  if (former == nullptr || (best != nullptr && LogEnd(former->former_data()) <= LogEnd(*best))) return nullptr;
+  const uint64_t index = former->former_data().last_index();
+  return index > fellows.BestArchivist().archived_index() && fellows.RestoredBeyond(index) == nullptr ? former
+                                                                                                      : nullptr;
+}
+
+// These restores lose less than the other steps, but need data that no member can check.
+void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
+  const joining::Standing* const former = BestFormerMember(fellows, fellows.Newest(HasToken));
+  const uint64_t former_index = former != nullptr ? former->former_data().last_index() : 0;
+  const joining::Standing* const restored = fellows.RestoredBeyond(former_index);
+  if (const joining::Standing* const holder =
+          BestLogForRestore(fellows, restored != nullptr ? restored->applied_index() : former_index);
+      holder != nullptr) {
+    absl::StrAppend(&way->advice, HowToUseLog(*holder, EarliestLogFor(*holder, fellows), fellows.BestArchivist()),
+                    ". Only if that fails, ");
+  }
+  if (former == nullptr) return;
+  way->former_member = former->name();
+  absl::StrAppend(&way->finding, "; ", former->name(), " has lost its place, but its data reaches entry ",
+                  former_index);
+  absl::StrAppend(&way->advice, "save a snapshot from a --drill of the ",
+                  former->is_outside() && HasAdmittedState(*former) ? "data directory" : "newest folder former-*",
+                  " of ", former->name(), ", and restore it ", kRestoreSection, ". That loses any write after entry ",
+                  former_index, ". Only if that data is unusable, ");
+}
+
 void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string& token_file, WayOut* way) {
   const std::vector<std::string> absent = AbsentMembers(fellows);
   if (const std::vector<std::string> remedies = Remedies(fellows, survey, absent); !remedies.empty()) {
@@ -179,6 +250,7 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
                      is_left_behind ? " to go on with that data. To keep the data of the answering members instead, "
                                     : ", which loses nothing. If that is impossible, ");
   }
+  AdviseBetterRestores(fellows, way);
   const joining::Standing& archivist = fellows.BestArchivist();
   const joining::Standing* const best = fellows.Newest(HasToken);
   const uint64_t held = std::max<uint64_t>(archivist.archived_index(), best != nullptr ? best->last_index() : 0);
@@ -224,43 +296,6 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   way->token.clear();
 }
 
-// Returns the member whose log would add most to a restore, or null if a token or the archive keeps as much. Such a log
-// lacks a sound state, or has intact entries behind its damage.
-const joining::Standing* BestLogForRestore(const Fellows& fellows) {
-  const joining::Standing* const sound = fellows.Newest(
-      [](const joining::Standing& each) { return each.state() == joining::Standing::SOUND && HasToken(each); });
-  const uint64_t archived = fellows.BestArchivist().archived_index();
-  const auto reach = [](const joining::Standing* each) {
-    return each->resumes_after() != 0 ? std::max(each->synced_index(), each->resumes_after() + 1) : each->last_index();
-  };
-  // The log that begins earliest wins a tie, because it can continue an older backup.
-  const auto rank = [&reach](const joining::Standing* each) { return std::pair(reach(each), ~each->log_start()); };
-  const joining::Standing* best = nullptr;
-  for (const joining::Standing* const each : fellows.all()) {
-    if (!HasLogForRestore(*each) || reach(each) <= std::max(archived, sound != nullptr ? sound->last_index() : 0))
-      continue;
-    // A later term may have replaced the entries that this log has in excess.
-    if (each->resumes_after() == 0 && fellows.Newest([each](const joining::Standing& other) {
-          return other.log() == joining::Standing::SOUND && other.last_term() > each->last_term();
-        }) != nullptr)
-      continue;
-    if (best == nullptr || rank(each) > rank(best)) best = each;
-  }
-  return best;
-}
-
-// Returns the member whose log begins earliest among those that lead up to the log of `holder`. A member that has
-// joined the cluster lacks the first entries.
-const joining::Standing& EarliestLogFor(const joining::Standing& holder, const Fellows& fellows) {
-  const joining::Standing* earliest = &holder;
-  for (const joining::Standing* const each : fellows.all()) {
-    if (each->log() == joining::Standing::SOUND && !each->is_outside() && each->founding_id() == holder.founding_id() &&
-        each->log_start() < earliest->log_start() && each->last_index() >= holder.log_start())
-      earliest = each;
-  }
-  return *earliest;
-}
-
 std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
   const Fellows fellows(own, survey);
   std::set<std::string> names;
@@ -287,7 +322,12 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
     troubles.insert(absl::StrCat("; ", other.name(), " has the data of another cluster than ", own.name(),
                                  ", so stop it unless that is the one to keep"));
   }
-  WayOut way{.heard = absl::StrJoin(names, ","), .finding = "the quorum is lost" + absl::StrJoin(troubles, "")};
+  const joining::Standing& lister = NewestLister(fellows);
+  const auto append_name = [](std::string* text, const joining::Standing::Member& each) { *text += each.name(); };
+  WayOut way{.heard = absl::StrJoin(names, ","),
+             .listed = absl::StrJoin(lister.members(), ",", append_name),
+             .listed_at = lister.membership_index(),
+             .finding = "the quorum is lost" + absl::StrJoin(troubles, "")};
   if (fellows.CanElect(CanVote) || fellows.NextSetBack() != nullptr) {
     way.finding = "a sound majority answers, but has elected no leader";
     way.advice =
@@ -300,9 +340,10 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
         "that only it holds, unless you restore with its log (--with-log)");
   } else {
     WeighLosses(fellows, survey, token_file, &way);
-    if (const joining::Standing* const holder = BestLogForRestore(fellows); holder != nullptr)
-      absl::StrAppend(&way.advice, ". But a restore can lose less. ",
-                      HowToUseLog(*holder, EarliestLogFor(*holder, fellows)));
+    if (!way.former_member.empty()) {
+      way.step = WayOut::Step::kRestore;
+      way.token.clear();
+    }
   }
   return way;
 }
@@ -314,11 +355,15 @@ bool HasLogForRestore(const joining::Standing& member) {
          (member.state() != joining::Standing::SOUND || member.resumes_after() != 0);
 }
 
-std::string HowToUseLog(const joining::Standing& member, const joining::Standing& earliest) {
-  std::string how = absl::StrCat("A restore with --with-log and the data directory of ", member.name());
+std::string HowToUseLog(const joining::Standing& member, const joining::Standing& earliest,
+                        const joining::Standing& archivist) {
+  std::string how = archivist.archived_index() == 0
+                        ? "restore a backup"
+                        : absl::StrCat("restore the --archive-dir of ", archivist.name(), ", or a later backup,");
+  absl::StrAppend(&how, " with --with-log and the data directory of ", member.name());
   if (&earliest != &member && member.resumes_after() == 0)
-    absl::StrAppend(&how, ", and another --with-log and that of ", earliest.name(), ",");
-  how += " keeps the ";
+    absl::StrAppend(&how, ", and another --with-log and that of ", earliest.name());
+  absl::StrAppend(&how, " ", kRestoreSection, ". That keeps the ");
   if (member.resumes_after() != 0) {
     absl::StrAppend(&how, "writes behind the damage, if the backup or archive reaches entry ", member.resumes_after());
   } else if (earliest.log_start() <= 1) {
@@ -332,7 +377,7 @@ std::string HowToUseLog(const joining::Standing& member, const joining::Standing
   }
   if (member.log() == joining::Standing::DAMAGED && !HasState(member))
     absl::StrAppend(&how, "; a backup from after the damage may keep more");
-  return absl::StrCat(how, " ", kRestoreSection);
+  return how;
 }
 
 std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file) {

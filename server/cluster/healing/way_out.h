@@ -20,16 +20,20 @@ struct WayOut {
   joining::Standing member;     // The member that the step is about.
   std::string token;            // Set for kAcceptLoss and kRecover.
   uint64_t promised_index = 0;  // Another member keeps the log up to here, if the token accepts a loss.
+  std::string former_member;    // For kRestore: the data that this member had before it lost its place is the source.
   std::string heard;            // The sorted names of the members that were weighed.
+  std::string listed;           // The names in the newest list of members that those have,
+  uint64_t listed_at = 0;       // and the index of that membership.
   // These say what is the case, and what to do at which loss. They name no files but a --recover-file.
   std::string finding;
   std::string advice;
 };
 
-// Returns true if the member's log has entries that its own state does not lead up to. HowToUseLog() says how a restore
-// keeps them; the log of `earliest`, which may be `member`, leads up to them.
+// Returns true if the member's log has entries that its own state does not lead up to. HowToUseLog() names the restore
+// that keeps them; the log of `earliest`, which may be `member`, leads up to them.
 bool HasLogForRestore(const joining::Standing& member);
-std::string HowToUseLog(const joining::Standing& member, const joining::Standing& earliest);
+std::string HowToUseLog(const joining::Standing& member, const joining::Standing& earliest,
+                        const joining::Standing& archivist);
 
 // Returns nullopt if a member has a leader, or if `own` has no say. `token_file` is the value of --recover-file.
 std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file);

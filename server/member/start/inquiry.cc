@@ -11,6 +11,7 @@
 #include "absl/time/clock.h"
 #include "server/cluster/healing/token_expiry.h"
 #include "server/cluster/healing/way_out.h"
+#include "server/member/joining/join_file.h"
 #include "server/member/joining/join_flags.h"
 #include "server/member/joining/restore_source.h"
 #include "server/member/returning_member.h"
@@ -68,6 +69,8 @@ void Inquiry::Describe(const joining::Record& record, joining::Standing* own) co
   own->set_recover_file(config_.recover_file);
   for (const std::string& url : UrlTexts(config_.initial_advertise_peer_urls)) own->add_peer_urls(url);
   DescribeRecord(record, own);
+  const bool is_set_aside = own->has_former_data() && !(own->is_outside() && HasAdmittedState(*own));
+  if (is_set_aside && CountFormerData(config_.data_dir) == 0) own->clear_former_data();
   DescribeArchive(own);
 }
 
@@ -160,6 +163,8 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
               {"term", absl::StrCat(way->member.last_term())},
               {"index", absl::StrCat(way->member.last_index())},
               {"heard", way->heard},
+              {"listed", way->listed},
+              {"listed_at", absl::StrCat(way->listed_at)},
               {"finding", way->finding},
               {"advice", way->advice}};
     if (!way->token.empty()) labels["token"] = way->token;

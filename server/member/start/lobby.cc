@@ -95,6 +95,7 @@ class Lobby {
     inquiry_.Complete(data_.join_file().record(), began_, &situation);
     situation.own.set_archive_is_in_use(situation.is_archived);
     situation.flags.holds_force = holds_force_;
+    situation.own.set_asks_to_recover(AsksToRecover(situation));
     return situation;
   }
 
@@ -466,6 +467,7 @@ class Lobby {
     if (applicant_ == nullptr) return absl::UnavailableError("the member has no data at hand");
     joining::Standing standing = applicant_->Answer(request);
     inquiry_.DescribeArchive(&standing);
+    if (own_.has_former_data()) *standing.mutable_former_data() = own_.former_data();
     KEEL_RETURN_IF_ERROR(data_.join_file().Update([&promise = applicant_->record()](joining::Record& saved) {
       saved.set_promised_name(promise.promised_name());
       saved.set_promised_attempt(promise.promised_attempt());

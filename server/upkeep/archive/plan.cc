@@ -221,7 +221,7 @@ class Router {
         absl::StrCat(what, " cannot be restored: the archive has a gap after ", MomentText(last),
                      is_closed ? absl::StrCat(" until ", MomentText(coverage_.windows[window + 1].from)) : "",
                      DamageAfter(last.position.index), "; --to-revision ", last.position.revision,
-                     " restores what is before the gap"));
+                     " restores what is before the gap; a member's log may cover it (--with-log)"));
   }
 
   const Location& dir_;

@@ -43,6 +43,21 @@ class WithLogTest(OutageCase):
         file = pathlib.Path(member.settings["data-dir"], "log/HASHES")
         self.wait(lambda: file.exists() and any(each >= index for (each,) in struct.iter_unpack("<Q24x", file.read_bytes())))
 
+    def test_the_advice_adds_a_log_that_reaches_no_further_than_the_archive(self):
+        (a,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
+        for revision, key in enumerate(("early", "SPOILT", "kept"), 2):
+            self.put(a, key)
+            self.wait(lambda revision=revision: f"to revision {revision} " in run(KEELCTL, "archive", "status", "archive").text)
+        self.await_hash(a)
+        lose_states(a)
+        for piece in pathlib.Path("archive").glob("*.piece"):
+            piece.write_bytes(piece.read_bytes().replace(b"SPOILT", b"spoilt"))
+        a.launch()
+        self.advice("impossible, restore the --archive-dir of .* with --with-log", a)
+        kill(a)
+        self.assertIn("(--with-log)", restore(a, "restore", "--from=archive", log=""))
+        self.assertIn("restored 3 keys", restore(a, "restore", "--from=archive", log=a.name))
+
     def test_a_whole_log_needs_no_backup(self):
         for members in self.static(3), self.members(3, *QUICK):
             a, b, c = self.launch(*members)
@@ -54,7 +69,7 @@ class WithLogTest(OutageCase):
             lose_states(*members)
             for member in members:
                 member.launch()
-            self.advice("A restore with --with-log and the data directory of .* also without a backup", *members)
+            self.advice("impossible, restore a backup with --with-log and the data directory of .* also without a backup", *members)
             self.assertIn("is in use", restore(a, "restore", log=a.name))
             kill(*members)
             if "join" in a.settings:
@@ -157,7 +172,7 @@ class WithLogTest(OutageCase):
         lose_states(*members, stranger)
         for member in members:
             member.launch()
-        self.advice("and another --with-log and that of n9, keeps the writes up to entry .* also without a backup", *members)
+        self.advice("and another --with-log and that of n9 .* keeps the writes up to entry .* also without a backup", *members)
         kill(*members)
         self.assertIn("is of another cluster", restore(a, "restore", log=f"{a.name} {stranger.name}"))
         self.assertIn("name it once", restore(a, "restore", log=f"{a.name} {a.name}"))

@@ -81,6 +81,19 @@ TEST(AccidentTest, OneMemberIsLostOneLagsAndOneHasABadByte) {
   });
 }
 
+TEST(AccidentTest, OnlyARemovedMemberHoldsTheLaterWrites) {
+  ExpectOnlyTheMistakeBreaks(Mistake::kAdviceSkipsFormerMembers, "no-write-lost", [](Accident& it) {
+    it.Power({2}, false);
+    it.site.may_remove = true;
+    for (Host& host : it.site.hosts) host.declared_size = 1;
+    EXPECT_TRUE(it.world.RunUntil([&it] { return it.site.hosts[1].record.has_left(); }, 90 * kSecond));
+    it.site.Wipe(it.site.hosts[0]);
+    for (Host& host : it.site.hosts) host.declared_size = 3;
+    it.Power({2}, true);
+    while (it.person.FollowAdvice()) continue;
+  });
+}
+
 TEST(AccidentTest, TheFounderIsRemoved) {
   ExpectOnlyTheMistakeBreaks(Mistake::kForgetsFormerCluster, "no-second-cluster", [](Accident& it) {
     Host& founder = it.site.hosts[0];

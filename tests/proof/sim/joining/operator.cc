@@ -7,7 +7,7 @@ namespace {
 
 bool IsUp(const Host& host) { return host.member != nullptr || !host.waits_for.empty(); }
 
-// A member that has been removed keeps its data, but the cluster cannot go on from there.
+// The data of a member that has lost its place counts only as a whole, as the source of a restore.
 bool CanContribute(const Site& site, const Host& host) { return IsUp(host) && !site.StandingOf(host).is_outside(); }
 
 bool HasUsableState(const Host& host) {
@@ -19,10 +19,17 @@ bool HasUsableState(const Host& host) {
 
 std::optional<server::WayOut> Operator::AskDoctor() const {
   for (const Host& host : site_.hosts) {
-    if (host.applicant != nullptr && host.applicant->waits_for().find("has left a cluster") != std::string::npos)
-      return server::WayOut{.step = server::WayOut::Step::kRestore, .advice = host.applicant->waits_for()};
     if (!IsUp(host)) continue;
     if (auto way = server::FindWayOut(site_.StandingOf(host), site_.SurveyFor(host), ""); way.has_value()) return way;
+  }
+  for (const Host& host : site_.hosts) {
+    if (host.applicant == nullptr || host.applicant->waits_for().find("has left a cluster") == std::string::npos)
+      continue;
+    // This advice leaves it to the operator to find the newest folder.
+    const Host& newest = *std::ranges::max_element(
+        site_.hosts, {}, [](const Host& each) { return server::LogEnd(each.record.former_data()); });
+    return server::WayOut{
+        .step = server::WayOut::Step::kRestore, .former_member = newest.name, .advice = host.applicant->waits_for()};
   }
   return std::nullopt;
 }
@@ -40,18 +47,25 @@ bool Operator::FollowAdvice() {
     world_.Trace("the operator reads: ", way->finding, ": ", way->advice);
     AcceptLoss();
     site_.token = way->token;
-    for (Host& host : site_.hosts) {
-      if (way->step == server::WayOut::Step::kRestore) site_.Wipe(host);
-    }
+    if (way->step == server::WayOut::Step::kRestore) Restore(way->former_member);
   }
   site_.may_remove = true;
   world_.RunFor(20 * kSecond);
   return true;
 }
 
+// The new cluster begins empty, so the writes of the source are checked here.
+void Operator::Restore(const std::string& former_member) {
+  const auto source = std::ranges::find(site_.hosts, former_member, &Host::name);
+  CheckWrites({.writes = source != site_.hosts.end() ? site_.FormerWritesOf(*source) : std::vector<int64_t>()});
+  for (Host& host : site_.hosts) site_.Wipe(host);
+}
+
 void Operator::AcceptLoss() {
   std::set<int64_t> lost = site_.acknowledged;
   for (const Host& host : site_.hosts) {
+    if (!IsUp(host) && host.applicant == nullptr) continue;
+    for (const int64_t write : site_.FormerWritesOf(host)) lost.erase(write);
     if (!CanContribute(site_, host)) continue;
     const Data& data = *host.data;
     const bool has_log = host.member != nullptr || host.has_log_volume;

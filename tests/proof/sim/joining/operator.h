@@ -22,6 +22,7 @@ class Operator {
 
  private:
   void AcceptLoss();
+  void Restore(const std::string& former_member);
 
   World& world_;
   Site& site_;

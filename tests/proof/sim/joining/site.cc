@@ -75,6 +75,7 @@ void Site::Wipe(Host& host) {
   may_remove = true;
   Leave(host);
   host.record.Clear();
+  host.former_writes.clear();
   host.has_founders_flags = false;
 }
 

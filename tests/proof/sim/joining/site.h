@@ -30,6 +30,7 @@ enum class Mistake : uint8_t {
   kIgnoresVolumeNote,
   kGivesForkUpUnasked,
   kRivalsServeOn,
+  kAdviceSkipsFormerMembers,
 };
 
 struct Host {
@@ -47,6 +48,7 @@ struct Host {
   // The disk.
   joining::Record record;
   std::unique_ptr<Data> data;
+  std::vector<int64_t> former_writes;  // The newest folder former-* has these.
   // The process. It waits in the lobby, or has an applicant or a member, unless it is down.
   std::string waits_for;
   uint64_t process = 0;
@@ -78,6 +80,8 @@ class Site {
   void SetBack(Host& host, const Data& copy, bool has_note);
   void Propose(Host& host, const command::Command& command);
   joining::Standing StandingOf(const Host& host, uint64_t caller = 0) const;
+  // Returns the writes that a drill would serve of the data that the host has from before it lost its place.
+  std::vector<int64_t> FormerWritesOf(const Host& host) const;
   // Returns the answers that `host` would get on a sound network.
   server::Survey SurveyFor(const Host& host) const;
   // Returns the leader if `size` hosts vote, all others observe, and all have the same members. Otherwise returns null.

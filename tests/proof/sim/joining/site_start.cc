@@ -7,6 +7,16 @@ namespace keel::sim::join {
 
 using Step = server::Decision::Step;
 
+namespace {
+
+std::vector<int64_t> WritesOnDisk(const Host& host) {
+  std::vector<int64_t> writes = host.data->state.writes;
+  if (host.has_log_volume) std::ranges::copy(WritesInLog(*host.data), std::back_inserter(writes));
+  return writes;
+}
+
+}  // namespace
+
 joining::Standing Site::StandingOf(const Host& host, uint64_t caller) const {
   joining::Standing standing = host.member != nullptr
                                    ? host.member->StandingFor(caller)
@@ -31,7 +41,14 @@ joining::Standing Site::StandingOf(const Host& host, uint64_t caller) const {
   if (mistake_ == Mistake::kTokenOutlivesOutage && !standing.recovery_token().empty())
     standing.set_recovery_token(absl::StrCat(standing.member_id(), "-", standing.founding_id()));
   if (mistake_ == Mistake::kAdviceSkipsDamagedLogs) standing.clear_loss_token();
+  if (mistake_ == Mistake::kAdviceSkipsFormerMembers) standing.clear_former_data();
   return standing;
+}
+
+std::vector<int64_t> Site::FormerWritesOf(const Host& host) const {
+  if (host.data == nullptr) return host.former_writes;
+  const joining::Standing standing = StandingOf(host);
+  return standing.is_outside() && server::HasAdmittedState(standing) ? WritesOnDisk(host) : host.former_writes;
 }
 
 server::Survey Site::SurveyFor(const Host& host) const {
@@ -39,6 +56,11 @@ server::Survey Site::SurveyFor(const Host& host) const {
   for (const Host& other : hosts) {
     if (&other != &host && (other.member != nullptr || !other.waits_for.empty()))
       survey.answers.push_back(StandingOf(other, host.data->member_id));
+    if (other.applicant == nullptr || !other.record.has_former_data() || mistake_ == Mistake::kAdviceSkipsFormerMembers)
+      continue;
+    joining::Standing& empty = survey.answers.emplace_back();
+    empty.set_name(other.name);
+    *empty.mutable_former_data() = other.record.former_data();
   }
   return survey;
 }
@@ -78,6 +100,7 @@ void Site::Judge(Host& host, const server::Survey& survey) {
     if (mistake_ == Mistake::kGivesForkUpUnasked) decision = {.step = Step::kRepair, .drops_fork = true};
   }
   Require(decision.reason.find("--join leads only to") == std::string::npos, "own-volume-is-not-foreign");
+  if (decision.step == Step::kLeave && server::HasAdmittedState(situation.own)) host.former_writes = WritesOnDisk(host);
   server::Remember(situation, survey, decision, &host.record);
   if (MayCrash(host)) return;
   if (host.member == nullptr) return CarryOut(host, decision);

@@ -55,6 +55,17 @@ TEST_F(DecisionTest, AForcedStartWaitsForTheOthersAndYieldsToANewerLogOrAMajorit
   EXPECT_EQ(Next(), kRun);
 }
 
+TEST_F(DecisionTest, OnlyOneOfTwoMembersWithEqualLogsRecovers) {
+  now_.flags.forces = true;
+  Answers(2).set_asks_to_recover(true);
+  EXPECT_EQ(Next(), kRefuse);
+  now_.flags = {.recover = now_.own.recovery_token()};
+  EXPECT_EQ(Next(), kRun);
+  now_ = {.own = Sound(3), .waited = kPatienceTimeouts, .flags = {.forces = true}};
+  now_.own.set_waits(true);
+  EXPECT_EQ(Next(), kRecover);
+}
+
 TEST_F(DecisionTest, AForcedStartPassesOverNoMissingLogAndNoFounding) {
   now_.flags.forces = true;
   joining::Standing& other = Answers(2);
