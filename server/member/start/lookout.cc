@@ -53,6 +53,9 @@ void Lookout::Start(Parts parts) {
         const uint64_t id = RefusedId();
         return id != 0 ? Metrics::Labels{{"member", HexId(id)}} : Metrics::Labels();
       });
+  metrics.AddSeries({.name = "keel_member_drills",
+                     .help = "1 if this member runs with --drill, so that its writes end with the process.",
+                     .value = [this] { return config_.drill ? 1 : 0; }});
   if (config_.drill) return;
   donor_.Offer(data_.store.get(), data_.data_dir->incoming_dir());
   looked_at_ = absl::ToUnixMicros(absl::Now());

@@ -63,7 +63,9 @@ class Examination {
   std::vector<Finding> Run() {
     // Every other check would compare members that have nothing to do with each other.
     Clusters();
-    if (!findings_.empty()) return std::move(findings_);
+    const bool are_several = !findings_.empty();
+    for (Finding& finding : ExamineDrills(facts_)) findings_.push_back(std::move(finding));
+    if (are_several) return std::move(findings_);
     Members();
     Damage();
     for (Finding& finding : ExamineFounding(facts_)) findings_.push_back(std::move(finding));
@@ -140,7 +142,8 @@ class Examination {
                 : "follow the finding on recovery (docs/outage.md)");
       } else if (page.Sum("keel_member_damaged") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
-            "it repairs itself once the other members form a quorum; a single member needs a restore");
+            "it repairs itself once the other members form a quorum; if no other one has a sound state, copy the keys "
+            "out while it runs, or restore (docs/outage.md)");
       } else if (set_aside > 0 || (repaired > absl::UnixEpoch() && facts_.now - repaired < absl::Hours(1))) {
         Say(Severity::kWarning, "damage",
             absl::StrCat(Named(member), " has recovered from damage, and keeps ", HumanSize(set_aside), " set aside"),

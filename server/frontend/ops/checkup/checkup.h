@@ -84,7 +84,7 @@ struct Finding {
 void AttributeAnswers(ClusterFacts* facts);
 
 // One finding or more for every subject, also where all is well; of a cluster that cannot be seen, only "members".
-// Endpoints of several clusters give only "clusters".
+// Endpoints of several clusters give only "clusters" and "drill".
 std::vector<Finding> Examine(const ClusterFacts& facts);
 
 }  // namespace keel

@@ -7,6 +7,7 @@
 #include <string>
 #include <tuple>
 #include <utility>
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -30,7 +31,7 @@ void ExamineSize(const ClusterFacts& facts, size_t voters, std::vector<Finding>*
     return findings->push_back(
         {Severity::kWarning, "size", text,
          voters < size ? "start more members with the same flags, and see their logs; or run `keelctl cluster resize`"
-                       : "it shrinks once the members with the lowest names are healthy"});
+                       : "it shrinks one member at a time, whenever a majority of the others is healthy"});
   }
 }
 
@@ -69,9 +70,47 @@ const MemberFacts* FindStuckLeader(const ClusterFacts& facts) {
   return std::ranges::count_if(facts.members, is_current) == 1 ? &*leader : nullptr;
 }
 
+std::set<std::string> NamesIn(const std::string& label) { return absl::StrSplit(label, ',', absl::SkipEmpty()); }
+
+// A removed member that reaches no present one cannot know of its removal, and advises a recovery from itself. This
+// takes such advice out, and returns the names of those members.
+std::set<std::string> DropAdviceOfRemoved(std::vector<MetricsPage::Labels>* advices) {
+  uint64_t listed_at = 0;
+  std::set<std::string> listed;
+  for (MetricsPage::Labels& advice : *advices) {
+    if (const uint64_t index = std::strtoull(advice["listed_at"].c_str(), nullptr, 10); index > listed_at) {
+      listed_at = index;
+      listed = NamesIn(advice["listed"]);
+    }
+  }
+  std::set<std::string> removed;
+  for (MetricsPage::Labels& advice : *advices) {
+    std::set<std::string> heard = NamesIn(advice["heard"]);
+    // A member that has just joined has no list, and may not be in any.
+    const uint64_t index = std::strtoull(advice["listed_at"].c_str(), nullptr, 10);
+    if (index == 0 || index == listed_at || absl::c_find_first_of(heard, listed) != heard.end()) continue;
+    removed.merge(heard);
+    advice.clear();
+  }
+  return removed;
+}
+
 }  // namespace
 
 std::string WhyWaiting(const MemberFacts& member) { return InfoOf(member, "keel_member_waiting_info")["reason"]; }
+
+std::vector<Finding> ExamineDrills(const ClusterFacts& facts) {
+  std::vector<Finding> findings;
+  for (const auto* const list : {&facts.members, &facts.other_endpoints}) {
+    for (const MemberFacts& member : *list) {
+      if (!member.metrics.ok() || member.metrics->Sum("keel_member_drills") == 0) continue;
+      findings.push_back(
+          {Severity::kWarning, "drill", absl::StrCat(Named(member), " is a drill, so its writes end with its process"),
+           "keep real clients away from it; if they have written to it, save a snapshot before it stops"});
+    }
+  }
+  return findings;
+}
 
 std::vector<Finding> ExamineFounding(const ClusterFacts& facts) {
   std::vector<Finding> findings;
@@ -104,28 +143,31 @@ std::vector<Finding> ExamineRecovery(const ClusterFacts& facts) {
              "bring back the absent members, which loses nothing. If that is impossible, copy its keys out while it "
              "runs, since it may serve none after a restart; then restart it, and ask again (docs/outage.md, step 2)"}};
   }
-  const auto heard_by = [](MetricsPage::Labels& advice) -> std::set<std::string> {
-    return absl::StrSplit(advice["heard"], ',', absl::SkipEmpty());
-  };
-  const auto rank = [&heard_by](MetricsPage::Labels& advice) {
-    return std::tuple(heard_by(advice).size(), !advice["advice"].empty(),
+  const auto rank = [](MetricsPage::Labels& advice) {
+    return std::tuple(NamesIn(advice["heard"]).size(), !advice["advice"].empty(),
                       std::strtoull(advice["term"].c_str(), nullptr, 10),
                       std::strtoull(advice["index"].c_str(), nullptr, 10));
   };
-  MetricsPage::Labels best;
-  std::set<std::string> alive;
+  std::vector<MetricsPage::Labels> advices;
   std::string unweighed;  // A member that cannot even read its ids does not answer its peers.
   for (const auto* const list : {&facts.members, &facts.other_endpoints}) {
     for (const MemberFacts& member : *list) {
       // A member that is merely cut off must not talk the operator into a recovery.
       if (member.metrics.ok() && member.metrics->Sum("etcd_server_has_leader") > 0) return {};
-      MetricsPage::Labels advice = InfoOf(member, "keel_recovery_info");
+      const MetricsPage::Labels& advice = advices.emplace_back(InfoOf(member, "keel_recovery_info"));
       if (advice.empty() && absl::StrContains(WhyWaiting(member), "cannot use its files")) unweighed = Named(member);
-      alive.merge(heard_by(advice));
-      if (rank(advice) > rank(best)) best = advice;
     }
   }
-  if (alive != heard_by(best)) {
+  const std::set<std::string> removed = DropAdviceOfRemoved(&advices);
+  MetricsPage::Labels best;
+  std::set<std::string> alive;
+  for (MetricsPage::Labels& advice : advices) {
+    alive.merge(NamesIn(advice["heard"]));
+    if (rank(advice) > rank(best)) best = advice;
+  }
+  for (const std::string& name : removed)
+    absl::StrAppend(&best["finding"], "; ", name, " has been removed and does not know it, so stop it");
+  if (alive != NamesIn(best["heard"])) {
     return {{Severity::kProblem, "recovery",
              absl::StrCat(absl::StrJoin(alive, ", "), " are up, but none of them reaches all the others"),
              "mend the network or the certificates between their peer URLs, which loses nothing"}};

@@ -10,6 +10,9 @@ namespace keel {
 // Returns why the member waits before its start, or an empty string.
 std::string WhyWaiting(const MemberFacts& member);
 
+// Warns of members that run with --drill.
+std::vector<Finding> ExamineDrills(const ClusterFacts& facts);
+
 // Says why new or restored members await a founding, or their admission to one.
 std::vector<Finding> ExamineFounding(const ClusterFacts& facts);
 

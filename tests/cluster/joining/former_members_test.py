@@ -1,0 +1,73 @@
+"""Members that have lost their place or their directory mislead no recovery, and are not passed over (docs/outage.md)."""
+
+import glob
+import shutil
+
+from harness import Server, introduce
+from members import listed, lose
+from outage_test import QUICK, OutageCase, kill
+
+
+def add(cluster, newcomer):
+    """Gives the newcomer the flags that `member add` and `member replace` print."""
+    newcomer.set("--initial-cluster=" + ",".join(f"{each.name}={each.peer_url}" for each in (*cluster, newcomer)))
+    newcomer.set("--initial-cluster-state=existing")
+    return newcomer
+
+
+class FormerMembersTest(OutageCase):
+    def test_the_data_of_a_removed_member_outranks_a_lagging_one(self):
+        a, b, c = members = self.launch(*self.members(3, *QUICK))
+        kill(c)
+        self.put(a)
+        a.do("cluster", "resize", "1")
+        (former,) = self.wait(lambda: "set the former member's data aside" in b.log() and glob.glob(f"{b.name}/former-*"))
+        lose(a)
+        c.launch()
+        self.advice("--drill of the newest folder former-. of n10.*unusable, restart n11 with --recover=", *members)
+        shutil.move(former, "former")
+        self.advice("impossible, restart n11 with --recover=", *members)
+        (drill,) = self.launch(Server(self, "--drill", "--data-dir=former"))
+        self.assertTrue(self.has(drill))
+
+    def test_doctor_passes_over_a_replaced_member_that_does_not_know_it(self):
+        (a, b, c), d = self.launch(*self.static(3)), Server(self, *QUICK)
+        kill(c)
+        self.wait(lambda: a.ctl("member", "replace", c.name, d.peer_url, f"--name={d.name}").returncode == 0)
+        self.put(*self.launch(add((a, b), d)))
+        kill(a, b)
+        c.launch()
+        self.advice("any members that they have added", c)
+        self.advice(f"(?s){c.name} has been removed and does not know it.*restart {d.name} with --recover=", c, d)
+
+    def test_of_two_survivors_that_are_forced_at_once_only_one_serves(self):
+        a, b, *others = self.launch(*self.static(5))
+        self.put(a)
+        self.assertTrue(self.has(b))
+        kill(a, b, *others)
+        for member in a, b:
+            member.set("--force-new-cluster", "--election-timeout=1500")
+            member.launch()
+        (loser,) = self.wait(lambda: [member for member in (a, b) if member.process.poll() is not None])
+        winner = a if loser is b else b
+        self.assertTrue(self.has(winner))
+        self.assertEqual(list(listed(winner)), [winner.name])
+
+    def test_an_emptied_founder_on_a_new_host_yields_to_the_majority_with_the_data(self):
+        a, b, c = (introduce([Server(self, *QUICK)])[0] for _ in range(3))
+        cluster = list(self.launch(a))
+        for member in b, c:
+            self.wait(lambda member=member: a.ctl("member", "add", member.name, f"--peer-urls={member.peer_url}").returncode == 0)
+            cluster += self.launch(add(cluster, member))
+        self.put(a)
+        self.assertTrue(self.has(b) and self.has(c))
+        kill(*cluster)
+        a.set("--data-dir=new host")
+        self.put(*self.launch(a), "other side")
+        self.launch(b, c)
+        self.assertEqual(a.process.wait(120), 1)
+        self.assertTrue(self.has(b))
+        self.advice("was refused, because its data is from another founding", b, c)
+        kill(b, c)
+        a.launch()
+        self.says(a, "has stopped for another side")
