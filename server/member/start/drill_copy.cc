@@ -3,16 +3,20 @@
 #include <algorithm>
 #include <cstring>
 #include <filesystem>
+#include <sstream>
 #include <utility>
 #include <vector>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
+#include "server/cluster/healing/decision.h"
 #include "server/member/joining/join_file.h"
 #include "server/member/joining/shorthands.h"
 #include "server/member/start/cache_folder.h"
+#include "server/member/start/last_place.h"
 #include "server/member/start/mount_table.h"
+#include "server/member/start/volume_note.h"
 #include "storage/data_files.h"
 #include "storage/disk.h"
 #include "storage/log_claim.h"
@@ -76,6 +80,15 @@ absl::Status CheckIsAtRest(const std::string& source) {
   return absl::FailedPreconditionError(absl::StrCat("--drill: ", log.message(), ", which `cp -aL` makes"));
 }
 
+// A restored directory does not know the ports of the member in whose place it lies, but that member's note does.
+absl::Status CheckIsNoLeftoverFlag(const Config& config) {
+  joining::Record record;
+  std::istringstream ports(ReadVolumeNote(config).value_or(VolumeNote()).ports);
+  for (uint32_t port = 0; ports >> port;) record.add_ports(port);
+  const std::string shared = FindSharedAddress(config, record, nullptr);
+  return shared.empty() ? absl::OkStatus() : absl::FailedPreconditionError(SharedAddressText(shared));
+}
+
 absl::Status CopyDrillFiles(const std::vector<DrillFile>& files, const std::filesystem::path& target) {
   uint64_t bytes = 0;
   for (const DrillFile& file : files) bytes += file.bytes;
@@ -121,6 +134,7 @@ absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
   const auto read_starts = [&source] { return ReadSmallFile(source + "/" + storage::kIdentityName).value_or(""); };
   const std::string starts = read_starts();
   KEEL_RETURN_IF_ERROR(CheckIsAtRest(source));
+  KEEL_RETURN_IF_ERROR(CheckIsNoLeftoverFlag(config));
   KEEL_ASSIGN_OR_RETURN(const std::vector<DrillFile> files, ListDrillFiles(source));
   if (files.empty())
     return absl::FailedPreconditionError(absl::StrCat("data directory ", source, " holds no member for --drill"));

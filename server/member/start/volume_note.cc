@@ -15,6 +15,7 @@
 #include "server/cluster/joining/layout.h"
 #include "server/member/bootstrap.h"
 #include "server/member/joining/restore_source.h"
+#include "server/member/member_ports.h"
 #include "server/member/start/cache_folder.h"
 
 namespace keel::server {
@@ -29,7 +30,8 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
        << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " " << note.flags_id << " "
        << note.consent << " " << note.backup_id << " " << note.rollback_revision << " "
-       << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls) << "\n";
+       << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls) << " "
+       << std::quoted(note.ports) << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -73,7 +75,7 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
       note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied >>
       note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >> note.rollback_revision >>
-      std::quoted(note.data_dir) >> std::quoted(note.peer_urls);
+      std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports);
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;
@@ -165,6 +167,7 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   note.flags_id = ComputeIds(config).cluster_id;
   note.consent = ConsentOf(config);
   note.backup_id = IdOfBackupFile(config.restore_from);
+  for (const Url& url : ListenUrlsOf(config)) absl::StrAppend(&note.ports, url.port, " ");
   const std::optional<VolumeNote> former = ReadVolumeNote(config);
   note.has_served = former.has_value() && former->directory_id == note.directory_id && former->has_served;
   note.was_emptied = former.has_value() && !note.has_served && (former->has_served || former->was_emptied) &&

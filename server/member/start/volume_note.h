@@ -3,7 +3,7 @@
 // A member notes outside its data directory on which volumes it has run, and how far. Without the note, a volume that
 // is not mounted would look like a first start or a lost log, and an old copy on another one like the member's data.
 //
-// The note is a text file in the CacheFolder(). Its first line has the numbers and the two texts of a VolumeNote,
+// The note is a text file in the CacheFolder(). Its first line has the numbers and the three texts of a VolumeNote,
 // the next three have a VolumePlace each, and the others a member.
 
 #include <array>
@@ -39,6 +39,7 @@ struct VolumeNote {
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
   std::string data_dir = {};          // It is absolute.
   std::string peer_urls = {};         // Those of the other members, with commas between them.
+  std::string ports = {};             // The member has listened on these. They have spaces between them.
   std::map<std::string, uint64_t> members = {};  // The directory ids of the other members, by name.
 };
 

@@ -7,6 +7,7 @@ import re
 import shutil
 
 from harness import KEELCTL, Server, must, run, write
+from members import lose
 from outage_test import OutageCase, kill, spoil_log
 
 
@@ -25,6 +26,15 @@ class DrillTest(OutageCase):
         drill = self.drill(folder, *flags)
         self.assertEqual(drill.process.wait(120), 1)
         return drill.log().splitlines()[-1]
+
+    def test_a_flag_that_is_left_over_from_a_rehearsal_takes_no_real_client(self):
+        (a,) = self.launch(*self.static(1))
+        a.do("snapshot", "save", "backup")
+        lose(a)
+        must(KEELCTL, "snapshot", "restore", "backup", f"--data-dir={a.name}")
+        a.set("--drill")
+        self.refuses(a, "remove --drill")
+        self.advice("is a drill, so its writes end", self.drill(a.name))
 
     def test_no_directory_is_changed_whoever_has_run_on_it(self):
         a, _, _ = members = self.static(3, "--wal-dir={name}.wal")
