@@ -119,7 +119,8 @@ Autopilot::Step Autopilot::Shrink() const {
     if (kept < WantedSize() && !IsDead(member.id)) ++kept;
   }
   if (last == nullptr || (last->votes() && Voters() <= WantedSize())) return {};
-  if (last->id != facts_.view.self) return Removal(*last, "is beyond the cluster's size");
+  // The last member leads when it removes the others, so a cluster does not shrink to a damaged one.
+  if (last->id != facts_.view.self) return facts_.is_damaged ? Step() : Removal(*last, "is beyond the cluster's size");
   for (const storage::MemberRecord& member : members) {
     if (!member.votes() || !IsCaughtUp(member.id, absl::ZeroDuration())) continue;
     return {.what = absl::StrCat("handed leadership to ", NameOrId(member),

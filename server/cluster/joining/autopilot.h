@@ -29,6 +29,7 @@ class Autopilot {
     joining::Layout layout;
     uint32_t declared_size = 0;  // The leader's --cluster-size. If it is zero, only the zones are looked after.
     std::set<uint64_t> unfit;    // The followers that are silent, abstain, or lack disk space.
+    bool is_damaged = false;     // The leader's own data is damaged or gone.
   };
   // At most one of `plan`, `successor` and `adopted_size` is set.
   struct Step {

@@ -59,7 +59,8 @@ const Autopilot& LayoutKeeper::Observe() {
   Autopilot::Facts facts{.now = Clock::Real().Now(),
                          .view = parts_.changer->View(),
                          .layout = LayoutOf(*parts_.store),
-                         .declared_size = options_.declared_size()};
+                         .declared_size = options_.declared_size(),
+                         .is_damaged = options_.is_damaged()};
   for (const raft::FollowerStatus& follower : status.followers) {
     if (!follower.recently_active || follower.abstains || follower.room != raft::Room::kEnough)
       facts.unfit.insert(follower.id.value());

@@ -23,6 +23,7 @@ class LayoutKeeper {
     Autopilot::Options autopilot;
     absl::Duration request_timeout;
     std::function<bool()> has_caught_up;
+    std::function<bool()> is_damaged;
   };
   struct Parts {
     raft::Node* node;

@@ -39,7 +39,8 @@ MemberJoining::MemberJoining(const Config* config, const joining::Record& record
           .former_foundings = {record.former_foundings().begin(), record.former_foundings().end()},
           .autopilot = {.stable = config_.stabilization_time, .remove_dead_after = config_.remove_dead_after},
           .request_timeout = member->limits.request_timeout,
-          .has_caught_up = [member] { return member->HasCaughtUp(); }},
+          .has_caught_up = [member] { return member->HasCaughtUp(); },
+          .is_damaged = [member] { return !member->data_health().ok(); }},
       LayoutKeeper::Parts{member->node, member->state, member->proposer, network, member->changer, member->versions});
   AddMetrics();
   if (!config_.cluster_size_file.empty()) job_.Start(kSizeFilePoll);

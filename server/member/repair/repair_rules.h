@@ -21,19 +21,28 @@ enum class RepairStep : uint8_t {
   kHalt,      // Stop, because the only voter has no peer to repair it.
 };
 
+// What a member that leaves would need to come back.
+struct RepairNeeds {
+  bool lacks_donor = false;   // Its state is gone, and no peer has a sound one.
+  bool needs_quorum = false;  // Its log is gone, or a new voter is about to make a quorum without it possible.
+};
+
 // `has_failed` says that the damage has already stopped the member's log or apply. `has_followed` says that the member
 // has had another leader since it found the damage.
 inline RepairStep NextRepairStep(const raft::CoreStatus& status, bool has_failed,
-                                 absl::FunctionRef<bool(raft::MemberId)> is_connected, bool has_followed) {
+                                 absl::FunctionRef<bool(raft::MemberId)> is_connected, bool has_followed,
+                                 RepairNeeds needs = {}) {
   const raft::Membership& members = status.membership;
   if (raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id == status.id; })) return RepairStep::kHalt;
-  if (has_failed || status.abstains || !members.IsVoter(status.id)) return RepairStep::kRestart;
+  if (has_failed) return RepairStep::kRestart;
+  if (status.abstains || !members.IsVoter(status.id))
+    return needs.lacks_donor ? RepairStep::kWait : RepairStep::kRestart;
   // The member leaves only when the other connected voters form a quorum, or when no quorum is possible without it, as
   // in a cluster of two.
   const bool can_be_spared = raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id != status.id; });
   const bool is_spared =
       raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id != status.id && is_connected(id); });
-  const bool may_leave = is_spared || !can_be_spared;
+  const bool may_leave = !needs.lacks_donor && (is_spared || (!can_be_spared && !needs.needs_quorum));
   // Two damaged members that must both stay would otherwise pass the leadership back and forth.
   if (status.role == raft::Role::kLeader) return may_leave || !has_followed ? RepairStep::kHandOver : RepairStep::kWait;
   // Waits while there is no leader, because this member's data may be the best copy left.

@@ -1,5 +1,6 @@
 #include "server/member/repair/repairer.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -121,11 +122,15 @@ void Repairer::WatchFiles() {
   const absl::Time now = member_->clock->Now();
   if (now < next_look_) return;
   next_look_ = now + kFilesPoll;
-  absl::Status look = data_.store->CheckFilesExist();
-  lacks_state_ = absl::IsDataLoss(look);
-  if (!lacks_state_) look = data_.log->CheckFilesExist();
-  lacks_files_ = absl::IsDataLoss(look) && absl::IsDataLoss(absence_);
-  absence_ = std::move(look);
+  const absl::Status state = data_.store->CheckFilesExist();
+  const absl::Status log = data_.log->CheckFilesExist();
+  const bool lacks_state = absl::IsDataLoss(state);
+  const bool lacks_log = absl::IsDataLoss(log);
+  if (!lacks_state) has_donor_ = false;
+  lacks_files_ = lacks_state ? lacks_state_.load() : lacks_log && lacks_log_;
+  lacks_state_ = lacks_state;
+  lacks_log_ = lacks_log;
+  absence_ = lacks_state ? state : log;
   if (!lacks_files_ && Damage().ok()) has_logged_damage_ = has_followed_ = false;
 }
 
@@ -169,13 +174,17 @@ void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
   const auto is_connected = [this](raft::MemberId id) { return peers_->connected_since(id) != absl::InfiniteFuture(); };
   const bool has_failed = has_failed_;
   has_followed_ = has_followed_ || (status.core.leader != raft::kNobody && status.core.leader != status.core.id);
-  const RepairStep step = NextRepairStep(status.core, has_failed, is_connected, has_followed_);
+  const RepairNeeds needs{
+      .lacks_donor = lacks_state_ && !has_donor_,
+      .needs_quorum = lacks_log_ || std::ranges::any_of(data_.store->members(), &storage::MemberRecord::awaits_vote)};
+  const RepairStep step = NextRepairStep(status.core, has_failed, is_connected, has_followed_, needs);
   // A restart would close the deleted files of the state, and with them the last copy of their keys.
   const bool is_last_copy = step == RepairStep::kHalt && lacks_state_ && Damage().ok();
   if (!std::exchange(has_logged_damage_, true)) {
     KEEL_LOG_ERROR(
-        is_last_copy
-            ? "the state of this member is missing; mount it, or copy the keys out while this process has it open"
+        lacks_state_
+            ? "the state of this member is missing; unless a peer can replace it, mount it, or copy the keys out while "
+              "this process has it open"
             : "found damage in this member's data; it is not ready, and is repaired once the others can do without it",
         {{"damage", std::string(damage.message())}});
   }

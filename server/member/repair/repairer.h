@@ -48,6 +48,13 @@ class Repairer {
   // Restarts the member, and tells that start about any damage of the state.
   void Restart(DamageNote::Kind kind = DamageNote::Kind::kReplaceState) const;
 
+  // Returns true if the last look has missed a file of the state.
+  bool lacks_state() const { return lacks_state_; }
+  // Returns true once that has lasted for so long that each peer has looked at its own files too. The member then keeps
+  // running, and so keeps the deleted files open, until a survey finds a peer with a sound state.
+  bool NeedsDonor() const { return lacks_state_ && lacks_files_; }
+  void set_has_donor(bool has_donor) { has_donor_ = has_donor; }
+
   // Returns the reason why the member is not ready, or OK.
   absl::Status Health() const;
 
@@ -70,13 +77,15 @@ class Repairer {
   std::atomic<bool> has_diverged_{false};
   std::atomic<bool> has_failed_ = false;
   std::atomic<bool> lacks_files_ = false;  // Two looks in a row have missed a file.
-  std::atomic<int64_t> repaired_at_ = 0;   // In Unix seconds.
+  std::atomic<bool> lacks_state_ = false;
+  std::atomic<bool> has_donor_ = false;
+  std::atomic<int64_t> repaired_at_ = 0;  // In Unix seconds.
 
   // Only the background job uses these fields.
   std::vector<PeerStart> recorded_peers_;
-  bool has_new_state_;        // The state is new, so an existing CORRUPT alarm is about the old state.
-  absl::Status absence_;      // It names the file that the last look has missed.
-  bool lacks_state_ = false;  // That file belongs to the state.
+  bool has_new_state_;    // The state is new, so an existing CORRUPT alarm is about the old state.
+  absl::Status absence_;  // It names the file that the last look has missed.
+  bool lacks_log_ = false;
   absl::Time next_look_ = absl::InfinitePast();
   bool has_logged_damage_ = false;
   bool has_followed_ = false;  // As in NextRepairStep().

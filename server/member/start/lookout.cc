@@ -107,7 +107,7 @@ joining::Standing Lookout::DescribeData() const {
   *own.mutable_ancestry() = data_.ancestry->Get();
   if (parts_.member->HasCaughtUp())
     own.set_serves_since(own.rollback_index() == serves_after_ ? serves_since_ : looked_at_);
-  if (!data_.store->damage().ok()) own.set_state(joining::Standing::DOUBTFUL);
+  if (!data_.store->damage().ok() || parts_.repairer->lacks_state()) own.set_state(joining::Standing::DOUBTFUL);
   if (own.log() != joining::Standing::SOUND) {
     if (!data_.store->bootstrapped()) own.set_state(joining::Standing::MISSING);
     own.set_loss_token(
@@ -170,6 +170,7 @@ absl::Duration Lookout::Step() {
   };
   const Situation before = current();  // It is read first, so that an admitted member sends no earlier hello.
   const raftpb::PeerHello hello = parts_.network->Hello();
+  const bool needs_donor = parts_.repairer->NeedsDonor();
   const Survey survey = inquiry_.Ask(before, &hello);
   if (!is_running_) return Job::kUntilWoken;  // Stop() has cut the survey short.
   Situation situation = current();
@@ -180,6 +181,7 @@ absl::Duration Lookout::Step() {
       std::max(0.0, absl::FDivDuration(now - rivalled_since_, absl::Milliseconds(config_.election_ms)));
   const Fellows fellows(situation.own, survey);
   LearnAddresses(fellows);
+  parts_.repairer->set_has_donor(needs_donor && !fellows.DonorsFor(situation.own).empty());
   NoteLeader(std::ranges::any_of(fellows.all(), &joining::Standing::has_leader));
 
   const Decision decision = Decide(situation, survey);
@@ -195,7 +197,8 @@ absl::Duration Lookout::Step() {
 }
 
 absl::Duration Lookout::SurveyInterval() const {
-  if (has_refused_ || rivalled_since_ != absl::InfiniteFuture()) return 2 * kLookoutPoll;
+  if (has_refused_ || rivalled_since_ != absl::InfiniteFuture() || parts_.repairer->NeedsDonor())
+    return 2 * kLookoutPoll;
   const raft::Membership membership = parts_.member->node->status().core.membership;
   if (std::ranges::any_of(membership.voters, [this](raft::MemberId id) { return !IsConnected(id.value()); }))
     return kSurveyIntervalForRivals;

@@ -25,7 +25,7 @@ class Lookout {
     const Member* member = nullptr;
     PeerNetwork* network = nullptr;
     MemberJoining* joining = nullptr;
-    const Repairer* repairer = nullptr;
+    Repairer* repairer = nullptr;
     RollbackKeeper* rollback = nullptr;
     std::function<void()> retire;  // Ends the member as a removed one.
   };

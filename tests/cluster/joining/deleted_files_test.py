@@ -3,6 +3,7 @@
 import glob
 import os
 import shutil
+import time
 
 from outage_test import OutageCase, kill
 
@@ -26,6 +27,26 @@ class DeletedFilesTest(OutageCase):
         self.wait(lambda: a.log().count("has been repaired") > 1)
         kill(*members)
         self.assertTrue(all(map(self.has, self.launch(*members))))
+
+    def test_no_member_gives_up_its_open_state_while_no_other_has_a_sound_one(self):
+        a, _, _ = members = self.launch(*self.static(3))
+        self.put(a)
+        for member in members:
+            os.rename(f"{member.name}/state", member.name + ".away")
+        for member in members:
+            self.says(member, "copy the keys out")
+        end = time.monotonic() + 4  # Each member has had its turn to leave by then.
+        while time.monotonic() < end:
+            self.assertTrue(all(member.do("get", "kept") for member in members))
+        for member in members:
+            self.assertNotIn("restarting the member", member.log())
+            self.assertFalse(os.path.exists(f"{member.name}/state"))
+        for member in members:
+            member.pause()
+            os.rename(member.name + ".away", f"{member.name}/state")
+        for member in members:
+            member.resume()
+        self.ready(*members)
 
     def test_a_single_member_keeps_the_writes_of_a_deleted_log(self):
         (a,) = self.launch(*self.static(1))

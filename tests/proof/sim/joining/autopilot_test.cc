@@ -89,6 +89,8 @@ TEST_F(AutopilotTest, ShrinkingBeginsWithAnAbsentMemberIfTheQuorumNeedsTheHighes
   facts_.layout.set_size(1);
   facts_.view.connected.erase(2);
   EXPECT_THAT(After(1), HasSubstr("removed member n2"));
+  facts_.is_damaged = true;
+  EXPECT_EQ(After(1), "");
 }
 
 TEST_F(AutopilotTest, ARestartCompletesNoHalfChangedSettingAndAResizeOverrulesIt) {

@@ -11,13 +11,14 @@ class RepairRulesTest : public testing::Test {
  protected:
   RepairStep Step(bool has_failed = false, bool has_followed = false) const {
     return NextRepairStep(
-        status_, has_failed, [this](raft::MemberId id) { return id != away_; }, has_followed);
+        status_, has_failed, [this](raft::MemberId id) { return id != away_; }, has_followed, needs_);
   }
 
   raft::CoreStatus status_{.id = raft::MemberId(1),
                            .leader = raft::MemberId(2),
                            .membership = {.voters = {raft::MemberId(1), raft::MemberId(2), raft::MemberId(3)}}};
   raft::MemberId away_;
+  RepairNeeds needs_;
 };
 
 TEST_F(RepairRulesTest, AFollowerKeepsItsDataWhileTheClusterNeedsIt) {
@@ -31,6 +32,15 @@ TEST_F(RepairRulesTest, AFollowerKeepsItsDataWhileTheClusterNeedsIt) {
   status_.leader = raft::kNobody;
   EXPECT_EQ(Step(), RepairStep::kWait);
   EXPECT_EQ(Step(/*has_failed=*/true), RepairStep::kRestart);
+}
+
+TEST_F(RepairRulesTest, AMemberLeavesOnlyIfItCanComeBack) {
+  needs_ = {.lacks_donor = true};
+  EXPECT_EQ(Step(), RepairStep::kWait);
+  needs_ = {.needs_quorum = true};
+  EXPECT_EQ(Step(), RepairStep::kRestart);
+  status_.membership.voters.pop_back();
+  EXPECT_EQ(Step(), RepairStep::kWait);
 }
 
 TEST_F(RepairRulesTest, VotersTakeTurnsWithAPauseBetweenThem) {
