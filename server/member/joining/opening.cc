@@ -1,5 +1,6 @@
 #include "server/member/joining/opening.h"
 
+#include <unistd.h>
 #include <optional>
 #include <utility>
 #include "absl/strings/str_cat.h"
@@ -31,6 +32,10 @@ std::optional<auth::Change::Operation> NextRootStep(const storage::AuthBook& boo
 
 absl::StatusOr<std::string> HashRootPassword(const Config& config, int bcrypt_cost) {
   if (config.root_password_file.empty()) return std::string();
+  // Operators delete the file once it has done its work.
+  if (JoinFile join_file(config.data_dir);
+      ::access(config.root_password_file.c_str(), F_OK) != 0 && join_file.Read().ok() && join_file.record().has_root())
+    return std::string();
   KEEL_ASSIGN_OR_RETURN(std::string password, ReadPasswordFile(config.root_password_file));
   WarnIfWorldReadable(config.root_password_file, "root's password");
   absl::StatusOr<std::string> hash = HashPassword(password, bcrypt_cost);
