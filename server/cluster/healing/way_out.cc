@@ -90,20 +90,12 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
     if (member->state() == joining::Standing::DOUBTFUL && CanAcceptLoss(*member))
       absl::StrAppend(&loss, "; keys in the damaged files of ", member->name(), " cannot be read there");
   }
-  const std::vector<const joining::Standing*> archivists = fellows.Archivists();
-  for (const joining::Standing* const member : archivists) {
+  for (const joining::Standing* const member : fellows.Archivists()) {
     if (member->archive_is_unread())
       absl::StrAppend(&loss, "; the archive of ", member->name(), " has not been read, and may hold more");
     if (member->restores() && member->archived_index() == 0)
       absl::StrAppend(&loss, "; the --restore-from of ", member->name(),
                       " may hold more, so compare the revisions in `keelctl snapshot status` and `endpoint status`");
-  }
-  if (const auto archivist = std::ranges::find_if(archivists, &joining::Standing::archive_has_later_history);
-      archivist != archivists.end()) {
-    absl::StrAppend(&loss, ". The --archive-dir of ", (*archivist)->name(),
-                    " has later writes of another cluster or branch; see `keelctl archive status`, and to keep those "
-                    "instead, restore it ",
-                    kRestoreSection);
   }
   return loss;
 }
@@ -221,6 +213,13 @@ const joining::Standing* BestFormerMember(const Fellows& fellows, const joining:
 
 // These restores lose less than the other steps, but need data that no member can check.
 void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
+  const std::vector<const joining::Standing*> archivists = fellows.Archivists();
+  if (const auto archivist = std::ranges::find_if(archivists, &joining::Standing::archive_has_later_history);
+      archivist != archivists.end()) {
+    absl::StrAppend(&way->advice, "restore the --archive-dir of ", (*archivist)->name(), " ", kRestoreSection,
+                    ", which has later writes of another cluster or branch. Only if `keelctl archive status` shows "
+                    "that you do not want those, ");
+  }
   const joining::Standing* const former = BestFormerMember(fellows, fellows.Newest(HasToken));
   const uint64_t former_index = former != nullptr ? former->former_data().last_index() : 0;
   const joining::Standing* const restored = fellows.RestoredBeyond(former_index);
@@ -288,7 +287,9 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     absl::StrAppend(&way->finding, ", but the archive reaches entry ", archivist.archived_index());
     absl::StrAppend(&way->advice, "restore the --archive-dir of ", archivist.name(), " ", kRestoreSection, ". ",
                     LossAfter(archivist.archived_index(), fellows, absent));
-    absl::StrAppend(&way->advice, ". First copy any archive/*.piece of the data directories into the archive");
+    absl::StrAppend(&way->advice,
+                    ". First copy any archive/*.piece of the data directories into the archive; if they are encrypted, "
+                    "only those of the member whose key the restore has");
     if (best != nullptr)
       absl::StrAppend(&way->advice, ". Only if the archive is unusable, ", CommandOf(*way, token_file));
   }

@@ -140,7 +140,9 @@ archive::Target FirstTarget(const ArchiveRestoreOptions& options) {
 absl::StatusOr<RestoredFromArchive> RestoreFromArchive(const ArchiveRestoreOptions& options) {
   KEEL_RETURN_IF_ERROR(CheckRestore(options.member));
   KEEL_ASSIGN_OR_RETURN(const auto identities, archive::age::ReadIdentities(options.member.identity_files));
-  const archive::Location from(options.archive_dir, {.identities = identities, .progress = options.member.progress});
+  const archive::Location from(
+      options.archive_dir,
+      {.identities = identities, .progress = options.member.progress, .member_keys = options.member.keys});
   KEEL_ASSIGN_OR_RETURN(archive::Planner planner, archive::Planner::Open(from, options.selection));
   KEEL_ASSIGN_OR_RETURN(archive::Plan plan, planner.PlanFor(FirstTarget(options)));
   if (options.on_planned) KEEL_RETURN_IF_ERROR(options.on_planned(plan));

@@ -16,6 +16,7 @@
 #include "server/upkeep/archive/body_codec.h"
 #include "server/upkeep/archive/spool_encryption.h"
 #include "storage/encryption/data_file.h"
+#include "storage/encryption/envelope.h"
 
 namespace keel::server::archive {
 namespace {
@@ -56,6 +57,11 @@ namespace {
 absl::StatusOr<FileHeader> ReadHeaderWithin(const Location& dir, const FileName& name, uint64_t bytes_max) {
   std::string start;
   KEEL_ASSIGN_OR_RETURN(const uint64_t size, dir.Read(name.ToString(), 0, bytes_max, AppendTo(&start)));
+  if (start.starts_with(storage::kEnvelopeMagic)) {
+    return absl::DataLossError(
+        "the file is still under the key of the data directory from which it was copied; restore from a folder with "
+        "that --encryption-key-file, or remove the file");
+  }
   std::string_view rest = start;
   KEEL_ASSIGN_OR_RETURN(FileHeader header, TakeHeader(&rest));
   const uint64_t expected = start.size() - rest.size() + header.body_bytes;
@@ -110,8 +116,9 @@ absl::StatusOr<FileHeader> ReadBody(const Location& dir, const FileHeader& heade
     return absl::IsPermissionDenied(decrypted) ? absl::OkStatus() : decrypted;
   }));
   if (decrypted.ok()) return decryptor.Finish(sink);
-  return absl::PermissionDeniedError(absl::StrCat(FileName::Of(header).ToString(), " of the member ",
-                                                  header.origin.member_name, ": ", decrypted.message()));
+  return absl::PermissionDeniedError(absl::StrCat(
+      FileName::Of(header).ToString(), " of the member ", header.origin.member_name, ": ", decrypted.message(),
+      ". If only that member has another recipient, restore from a different one with --member"));
 }
 
 absl::Status CheckBody(const Location& dir, const FileHeader& header, absl::FunctionRef<void(size_t bytes)> on_read) {

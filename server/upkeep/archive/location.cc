@@ -8,8 +8,18 @@
 #include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/s3/objects.h"
 #include "storage/disk.h"
+#include "storage/encryption/envelope.h"
 
 namespace keel::server::archive {
+namespace {
+
+bool IsUnderKeyOf(const std::string& path, const storage::Keyring& keys) {
+  std::string head;
+  return !keys.empty() && ReadPart(path, 0, storage::kEnvelopeBytes, AppendTo(&head)).ok() &&
+         keys.Find(storage::KeyIdOf(path, head).value_or("")) != nullptr;
+}
+
+}  // namespace
 
 Location::Location(std::string name, Options options) : name_(std::move(name)), options_(std::move(options)) {
   if (s3::IsUrl(name_)) session_ = std::make_shared<s3::Session>(options_.cancelled);
@@ -23,7 +33,12 @@ absl::StatusOr<std::vector<std::string>> Location::List(const std::string& begin
 
 absl::StatusOr<uint64_t> Location::Read(const std::string& file, uint64_t offset, uint64_t bytes_max,
                                         ChunkSink sink) const {
-  if (!is_bucket()) return ReadPart(name_ + "/" + file, offset, bytes_max, sink);
+  if (!is_bucket()) {
+    const std::string path = name_ + "/" + file;
+    const storage::Keyring& keys = options_.member_keys;
+    const storage::KeyScope key_scope(path, IsUnderKeyOf(path, keys) ? keys : storage::Keyring());
+    return ReadPart(path, offset, bytes_max, sink);
+  }
   KEEL_ASSIGN_OR_RETURN(const s3::Address prefix, s3::ParsePrefix(name_));
   uint64_t size = 0;
   KEEL_RETURN_IF_ERROR(s3::ReadObject(*session_, prefix.Child(file), offset, bytes_max, &size, sink));

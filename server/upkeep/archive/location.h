@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "server/upkeep/archive/age/keys.h"
 #include "server/upkeep/archive/chunk_sink.h"
+#include "storage/encryption/keyring.h"
 
 namespace keel::server::archive {
 namespace s3 {
@@ -27,6 +28,7 @@ class Location {
     std::vector<age::Identity> identities;  // Without any, encrypted files can be checked but not read.
     ByteProgress progress;                  // It may be null, and is called by one thread at a time.
     const std::atomic<bool>* cancelled = nullptr;
+    storage::Keyring member_keys = {};  // They open the pieces that were copied out of an encrypted data directory.
   };
 
   Location() = default;

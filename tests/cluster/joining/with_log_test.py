@@ -58,6 +58,25 @@ class WithLogTest(OutageCase):
         self.assertIn("(--with-log)", restore(a, "restore", "--from=archive", log=""))
         self.assertIn("restored 3 keys", restore(a, "restore", "--from=archive", log=a.name))
 
+    def test_the_waiting_pieces_of_an_encrypted_member_complete_the_archive(self):
+        must("openssl", "rand", "-out", "key", "32")
+        (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", "--encryption-key-file=key", size=1))
+        self.put(a, "early")
+        self.wait(lambda: "to revision 2 " in run(KEELCTL, "archive", "status", "archive").text)
+        a.stop()
+        os.rename("archive", "away")
+        write("archive", "")
+        self.put(*self.launch(a))
+        a.stop()
+        os.remove("archive")
+        os.rename("away", "archive")
+        for piece in glob.glob(f"{a.name}/archive/*.piece"):
+            shutil.copy(piece, "archive")
+        self.assertIn("still under the key of the data directory", restore(a, "restore", "--from=archive", log=""))
+        lose(a)
+        a.set("--restore-from=archive")
+        self.assertTrue(self.has(*self.launch(a)))
+
     def test_a_whole_log_needs_no_backup(self):
         for members in self.static(3), self.members(3, *QUICK):
             a, b, c = self.launch(*members)
