@@ -131,6 +131,8 @@ void Repairer::WatchFiles() {
   lacks_state_ = lacks_state;
   lacks_log_ = lacks_log;
   absence_ = lacks_state ? state : log;
+  // The repair may have to wait for long, and only the state can keep the writes until then. The next look tries again.
+  if (lacks_files_ && !lacks_state) data_.store->Flush().IgnoreError();
   if (!lacks_files_ && Damage().ok()) has_logged_damage_ = has_followed_ = false;
 }
 

@@ -5,6 +5,7 @@ import os
 import shutil
 import time
 
+from harness import must
 from outage_test import OutageCase, kill
 
 
@@ -27,6 +28,16 @@ class DeletedFilesTest(OutageCase):
         self.wait(lambda: a.log().count("has been repaired") > 1)
         kill(*members)
         self.assertTrue(all(map(self.has, self.launch(*members))))
+
+    def test_a_member_that_the_quorum_needs_keeps_the_writes_of_a_deleted_log_in_its_state(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(c)
+        self.put(a)
+        delete(a, "log/*.log")
+        self.says(a, "found damage")
+        self.put(b, "later")
+        kill(a, b)
+        must("grep", "-rqF", "kept", f"{a.name}/state")
 
     def test_no_member_gives_up_its_open_state_while_no_other_has_a_sound_one(self):
         a, _, _ = members = self.launch(*self.static(3))
