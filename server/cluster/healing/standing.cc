@@ -362,12 +362,13 @@ const Standing* Fellows::RestoredBeyond(uint64_t index) const {
 }
 
 const Standing* Fellows::NewestFormerMember(const Standing& member) const {
+  const auto rank = [&member](const Standing* process) {
+    return std::pair(process->former_data().founding_id() == member.founding_id(), LogEnd(process->former_data()));
+  };
   const Standing* newest = nullptr;
   for (const Standing* const process : Archivists()) {
-    if (!process->has_former_data()) continue;
-    // A member that has just joined does not know its founding yet.
-    if (!AwaitsAdmission(member) && process->former_data().founding_id() != member.founding_id()) continue;
-    if (newest == nullptr || LogEnd(process->former_data()) > LogEnd(newest->former_data())) newest = process;
+    if (!process->has_former_data() || (HasToken(member) && !rank(process).first)) continue;
+    if (newest == nullptr || rank(process) > rank(newest)) newest = process;
   }
   return newest;
 }

@@ -115,7 +115,8 @@ class Fellows {
   const joining::Standing* LongestOfFork() const;
   // Returns a freshly restored member whose backup reaches beyond the entry `index`, or null.
   const joining::Standing* RestoredBeyond(uint64_t index) const;
-  // Returns the process with the newest Standing.former_data of the founding of `member`, or null.
+  // Returns the process with the newest Standing.former_data of the founding of `member`, or null. If the cluster
+  // cannot go on from `member`, the data of another founding is better than none.
   const joining::Standing* NewestFormerMember(const joining::Standing& member) const;
   // Returns a member that cannot be weighed yet, or null. It cannot read its files, hides its log, or copies a state.
   const joining::Standing* Unsettled() const;

@@ -233,10 +233,10 @@ void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
   way->former_member = former->name();
   absl::StrAppend(&way->finding, "; ", former->name(), " has lost its place, but its data reaches entry ",
                   former_index);
-  absl::StrAppend(&way->advice, "save a snapshot from a --drill of the ",
+  absl::StrAppend(&way->advice, "restore a snapshot from a --drill of the ",
                   former->is_outside() && HasAdmittedState(*former) ? "data directory" : "newest folder former-*",
-                  " of ", former->name(), ", and restore it ", kRestoreSection, ". That loses any write after entry ",
-                  former_index, ". Only if that data is unusable, ");
+                  " of ", former->name(), ", or a later backup ", kRestoreSection,
+                  ". That loses any write after entry ", former_index, ". Only if that data is unusable, ");
 }
 
 void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string& token_file, WayOut* way) {

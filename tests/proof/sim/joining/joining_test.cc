@@ -215,6 +215,8 @@ std::string FirstFinding(Mistake mistake) {
 
 TEST(JoiningSimTest, ALoneForkedMemberIsNoSecondMajority) { EXPECT_EQ(Scenario(16050284, Mistake::kNone).Run(), ""); }
 
+TEST(JoiningSimTest, DataOfAFormerFoundingIsBetterThanNone) { EXPECT_EQ(Scenario(18227576, Mistake::kNone).Run(), ""); }
+
 TEST(JoiningSimTest, PlantedMistakesAreCaught) {
   EXPECT_EQ(FirstFinding(Mistake::kForgetsPromises), "no-second-cluster");
   EXPECT_EQ(FirstFinding(Mistake::kTakesSilenceForEmpty), "no-second-cluster");
