@@ -85,6 +85,8 @@ class MaintenanceImpl final : public Maintenance {
         log_.BytesAfter(raft::Index{durable}) <= options_.unflushed_log_bytes_max) {
       return absl::OkStatus();
     }
+    // A flush into a deleted directory would end the member, which may hold the last copy of the keys.
+    if (absl::IsDataLoss(state_.CheckFilesExist())) return absl::OkStatus();
     const absl::Status status = state_.Flush();
     last_flush_ = clock_.Now();
     if (status.ok()) options_.saved(last_flush_ - now);

@@ -596,6 +596,7 @@ void RocksEngine::MergeSmallFiles() {
 }
 
 absl::Status RocksEngine::Checkpoint(const std::string& dir) {
+  KEEL_RETURN_IF_ERROR(CheckFilesExist());  // A flush into a deleted directory would stop the database for good.
   MergeSmallFiles();  // It flushes by itself.
   rocksdb::Checkpoint* raw = nullptr;
   rocksdb::Status status = rocksdb::Checkpoint::Create(db_.get(), &raw);

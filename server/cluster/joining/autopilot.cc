@@ -121,8 +121,9 @@ Autopilot::Step Autopilot::Shrink() const {
   if (last == nullptr || (last->votes() && Voters() <= WantedSize())) return {};
   // The last member leads when it removes the others, so a cluster does not shrink to a damaged one.
   if (last->id != facts_.view.self) return facts_.is_damaged ? Step() : Removal(*last, "is beyond the cluster's size");
+  // A former leader may have handed over in order to repair itself, and needs time to leave.
   for (const storage::MemberRecord& member : members) {
-    if (!member.votes() || !IsCaughtUp(member.id, absl::ZeroDuration())) continue;
+    if (!member.votes() || !IsCaughtUp(member.id, options_.stable)) continue;
     return {.what = absl::StrCat("handed leadership to ", NameOrId(member),
                                  ", because this member is beyond the cluster's size"),
             .successor = member.id};

@@ -59,8 +59,9 @@ const Autopilot& LayoutKeeper::Observe() {
   Autopilot::Facts facts{.now = Clock::Real().Now(),
                          .view = parts_.changer->View(),
                          .layout = LayoutOf(*parts_.store),
-                         .declared_size = options_.declared_size(),
-                         .is_damaged = options_.is_damaged()};
+                         .declared_size = options_.declared_size()};
+  facts.is_damaged = facts.layout.size() != 0 &&
+                     std::ranges::count_if(facts.view.members, HasSeat) > facts.layout.size() && options_.is_damaged();
   for (const raft::FollowerStatus& follower : status.followers) {
     if (!follower.recently_active || follower.abstains || follower.room != raft::Room::kEnough)
       facts.unfit.insert(follower.id.value());

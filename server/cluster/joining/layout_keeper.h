@@ -23,7 +23,7 @@ class LayoutKeeper {
     Autopilot::Options autopilot;
     absl::Duration request_timeout;
     std::function<bool()> has_caught_up;
-    std::function<bool()> is_damaged;
+    std::function<bool()> is_damaged;  // It looks at the disk, so it is asked only in a shrink.
   };
   struct Parts {
     raft::Node* node;

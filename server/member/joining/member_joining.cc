@@ -40,7 +40,7 @@ MemberJoining::MemberJoining(const Config* config, const joining::Record& record
           .autopilot = {.stable = config_.stabilization_time, .remove_dead_after = config_.remove_dead_after},
           .request_timeout = member->limits.request_timeout,
           .has_caught_up = [member] { return member->HasCaughtUp(); },
-          .is_damaged = [member] { return !member->data_health().ok(); }},
+          .is_damaged = [member] { return !member->data_health().ok() || !member->state->CheckFilesExist().ok(); }},
       LayoutKeeper::Parts{member->node, member->state, member->proposer, network, member->changer, member->versions});
   AddMetrics();
   if (!config_.cluster_size_file.empty()) job_.Start(kSizeFilePoll);

@@ -11,6 +11,7 @@
 #include "server/member/repair/peers_file.h"
 #include "server/member/repair/repair_rules.h"
 #include "server/member/server.h"
+#include "server/store/guard/rollback_gate.h"
 #include "server/store/lifecycle.h"
 #include "server/store/metrics.h"
 
@@ -120,7 +121,8 @@ absl::Duration Repairer::Step() {
 // mount, so the member is sound again as soon as it is back.
 void Repairer::WatchFiles() {
   const absl::Time now = member_->clock->Now();
-  if (now < next_look_) return;
+  // Whatever has found damage may have found just that a file is gone.
+  if (now < next_look_ && (has_logged_damage_ || Damage().ok())) return;
   next_look_ = now + kFilesPoll;
   const absl::Status state = data_.store->CheckFilesExist();
   const absl::Status log = data_.log->CheckFilesExist();
@@ -131,6 +133,7 @@ void Repairer::WatchFiles() {
   lacks_state_ = lacks_state;
   lacks_log_ = lacks_log;
   absence_ = lacks_state ? state : log;
+  member_->rollback->set_lacks_log(lacks_files_ && lacks_log);
   // The repair may have to wait for long, and only the state can keep the writes until then. The next look tries again.
   if (lacks_files_ && !lacks_state) data_.store->Flush().IgnoreError();
   if (!lacks_files_ && Damage().ok()) has_logged_damage_ = has_followed_ = false;
@@ -181,12 +184,12 @@ void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
       .needs_quorum = lacks_log_ || std::ranges::any_of(data_.store->members(), &storage::MemberRecord::awaits_vote)};
   const RepairStep step = NextRepairStep(status.core, has_failed, is_connected, has_followed_, needs);
   // A restart would close the deleted files of the state, and with them the last copy of their keys.
-  const bool is_last_copy = step == RepairStep::kHalt && lacks_state_ && Damage().ok();
+  const bool is_last_copy = step == RepairStep::kHalt && lacks_state_ && !has_failed;
   if (!std::exchange(has_logged_damage_, true)) {
     KEEL_LOG_ERROR(
         lacks_state_
-            ? "the state of this member is missing; unless a peer can replace it, mount it, or copy the keys out while "
-              "this process has it open"
+            ? "the state of this member is missing; unless a peer can replace it, mount it, or copy the keys out with "
+              "`keelctl get` while this process has it open"
             : "found damage in this member's data; it is not ready, and is repaired once the others can do without it",
         {{"damage", std::string(damage.message())}});
   }

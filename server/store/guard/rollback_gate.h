@@ -8,7 +8,8 @@
 
 namespace keel::server {
 
-// Says which requests must wait after a restore or a recovery (server/member/restore/README.md). Thread-safe.
+// Says which requests must wait after a restore or a recovery (server/member/restore/README.md), and which a crash
+// would roll back. Thread-safe.
 class RollbackGate {
  public:
   using IsLockKey = bool (*)(std::string_view key, int64_t lease);
@@ -17,6 +18,9 @@ class RollbackGate {
   // While a rollback is due, clients must neither see nor use the revisions and leases that it is going to end.
   void set_is_due(bool is_due) { is_due_ = is_due; }
   bool is_due() const { return is_due_; }
+  // A member whose log is gone takes no writes, because it cannot tell whether the others still store them.
+  void set_lacks_log(bool lacks_log) { lacks_log_ = lacks_log; }
+  bool lacks_log() const { return lacks_log_; }
 
   // Returns whether a past rollback can hold the request back, so that only a member that has caught up can check it.
   static bool ConcernsLock(const Needs& needs);
@@ -28,6 +32,7 @@ class RollbackGate {
 
   const IsLockKey is_lock_key_;
   std::atomic<bool> is_due_ = false;
+  std::atomic<bool> lacks_log_ = false;
 };
 
 }  // namespace keel::server

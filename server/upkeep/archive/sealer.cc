@@ -363,7 +363,7 @@ void Sealer::TakeCheckpointIfPossible() {
 
 absl::StatusOr<BaseWriter::Base> Sealer::TakeCheckpoint() {
   const std::string dir = absl::StrCat(options_.scratch_dir, "/archive-base");
-  KEEL_RETURN_IF_ERROR(storage::CreateDirs(options_.scratch_dir));
+  KEEL_RETURN_IF_ERROR(storage::Disk::Real().CreateDir(options_.scratch_dir));  // A state that is gone must stay so.
   std::error_code ignored;
   std::filesystem::remove_all(dir, ignored);
   absl::Cleanup remove_checkpoint = [&] { std::filesystem::remove_all(dir, ignored); };

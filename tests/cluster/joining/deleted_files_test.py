@@ -6,7 +6,8 @@ import shutil
 import time
 
 from harness import must
-from outage_test import OutageCase, kill
+from members import listed
+from outage_test import QUICK, OutageCase, kill
 
 
 def delete(member, pattern):
@@ -72,9 +73,19 @@ class DeletedFilesTest(OutageCase):
         self.put(a)
         os.rename(a.name, "away")
         self.says(a, "copy the keys out")
+        self.assertIn("takes no writes", a.call("kv/put", key="aw==")["message"])
         os.rename("away", a.name)
-        self.ready(a)
+        self.put(a, "later")
         shutil.rmtree(a.name)
-        self.wait(lambda: a.probe("/readyz") != 200)
-        self.assertIn("kept", a.do("get", "kept"))
+        self.assertIn("No such file", a.ctl("snapshot", "save", "backup").text)
+        self.wait(lambda: a.log().count("copy the keys out") > 1)
+        self.assertIn("later", a.do("get", "later"))
         self.assertNotIn("restarting the member", a.log())
+
+    def test_a_cluster_does_not_shrink_to_a_member_whose_state_has_just_gone(self):
+        a, _, _ = self.launch(*self.members(3, *QUICK))
+        self.wait(lambda: a.ctl("move-leader", "n9").returncode == 0 or a.leads())
+        shutil.rmtree(f"{a.name}/state")
+        a.do("cluster", "resize", "1")
+        self.wait(lambda: "has been repaired" in a.log() and [name for name, each in listed(a).items() if not each.get("isObserver")] == ["n9"])
+        self.put(a)

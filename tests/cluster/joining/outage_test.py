@@ -111,8 +111,7 @@ class PassingFaultTest(OutageCase):
         self.ready(a)
         manifest = max(glob.glob(f"{a.name}/state/gen-*/MANIFEST-*"))
         os.rename(manifest, "manifest")
-        # RocksDB 11 writes a lost manifest anew when it is closed.
-        self.wait(lambda: f"the state of {a.name} is missing" in a.log() or glob.glob(f"{a.name}/state/gen-*/MANIFEST-*"))
+        self.says(a, "the state of this member is missing")
         os.rename("manifest", manifest)
         self.assertTrue(self.has(a))
 

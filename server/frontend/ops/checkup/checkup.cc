@@ -143,7 +143,7 @@ class Examination {
       } else if (page.Sum("keel_member_damaged") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
             "it repairs itself once the other members form a quorum; if no other one has a sound state, copy the keys "
-            "out while it runs, or restore (docs/outage.md)");
+            "out with `keelctl get` while it runs, or restore (docs/outage.md)");
       } else if (set_aside > 0 || (repaired > absl::UnixEpoch() && facts_.now - repaired < absl::Hours(1))) {
         Say(Severity::kWarning, "damage",
             absl::StrCat(Named(member), " has recovered from damage, and keeps ", HumanSize(set_aside), " set aside"),
