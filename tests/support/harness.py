@@ -55,7 +55,8 @@ def eventually(holds, seconds=60, describe=None, ignoring=()):
 def pause(process):
     """Returns once every thread has stopped. A thread first completes its system call, which may change a file."""
     process.send_signal(signal.SIGSTOP)
-    os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+    if process.returncode is None:
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
 
 def read(name):

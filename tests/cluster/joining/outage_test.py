@@ -447,7 +447,8 @@ class ConsentTest(OutageCase):
         self.put(a)
         revision = a.call("kv/put", key=b64("last"))["header"]["revision"]
         self.wait(lambda: f"revision {revision}" in run(KEELCTL, "archive", "status", "archive").text)
-        lose(a)
+        kill(a)
+        a.set("--data-dir=new host")  # Its note may show already that the flag is left over.
         a.launch()
         self.says(a, "but the archive has reached revision")
         self.advice("has not loaded the data of --restore-from; its log says more\n", a)
