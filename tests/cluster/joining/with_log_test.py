@@ -290,7 +290,7 @@ class WithLogTest(OutageCase):
         spoil_log(a, b"SPOILT")
         a.launch()
         c.launch()
-        self.advice(f"{a.name} keeps the writes behind the damage, if the backup or archive reaches entry", a, c)
+        self.advice(f"directory of {a.name} .* keeps the writes behind the damage, if the backup or archive reaches entry", a, c)
         kill(a, c)
         self.assertRegex(restore(c, "restore", log=a.name), "(?s)later entries behind damage.*restored 1 keys")
         self.assertRegex(restore(b, "snapshot", "restore", "backup", log=a.name), r"^replayed the log to entry \d+\nrestored 4 keys")
