@@ -31,6 +31,12 @@ absl::Time BeginOfHistory(const archive::History& history) {
 absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catalog& catalog) {
   const absl::Time begin = BeginOfHistory(last);
   for (const archive::History& other : catalog.histories) {
+    if (BeginOfHistory(other) == absl::InfiniteFuture() && !other.is_cold()) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("no file of the cluster ", absl::Hex(other.id),
+                       " can be read, and it may have written last; see `keelctl archive "
+                       "status`, and bring those files back, or move them away to give their writes up"));
+    }
     if (BeginOfHistory(other) >= begin || LastMomentOf(other).time <= begin) continue;
     return absl::FailedPreconditionError(absl::StrCat(
         "the clusters ", absl::Hex(other.id), " and ", absl::Hex(last.id),

@@ -140,13 +140,25 @@ archive::Target FirstTarget(const ArchiveRestoreOptions& options) {
 absl::StatusOr<RestoredFromArchive> RestoreFromArchive(const ArchiveRestoreOptions& options) {
   KEEL_RETURN_IF_ERROR(CheckRestore(options.member));
   KEEL_ASSIGN_OR_RETURN(const auto identities, archive::age::ReadIdentities(options.member.identity_files));
-  const archive::Location from(
-      options.archive_dir,
-      {.identities = identities, .progress = options.member.progress, .member_keys = options.member.keys});
+  const archive::Location from(options.archive_dir, {.identities = identities,
+                                                     .progress = options.member.progress,
+                                                     .member_keys = options.member.keys,
+                                                     .skips_forbidden = true});
   KEEL_ASSIGN_OR_RETURN(archive::Planner planner, archive::Planner::Open(from, options.selection));
   KEEL_ASSIGN_OR_RETURN(archive::Plan plan, planner.PlanFor(FirstTarget(options)));
   if (options.on_planned) KEEL_RETURN_IF_ERROR(options.on_planned(plan));
   RestoredFromArchive restored{.warning = plan.warning};
+  uint64_t end = plan.last_index;
+  RestoreOptions member = options.member;
+  // The logs may bridge a gap, and end before the archive does.
+  member.after_logs = [&](storage::StateStore* store) -> absl::Status {
+    KEEL_ASSIGN_OR_RETURN(const archive::Plan rest, planner.PlanFor(archive::OnwardFrom{store->applied().index}));
+    KEEL_ASSIGN_OR_RETURN(const std::optional<Replayed> replayed, ReplayOnward(rest, {.archive_dir = from}, store));
+    if (replayed.has_value()) restored.reached = replayed->reached;
+    end = store->applied().index;
+    plan.pieces.insert(plan.pieces.end(), rest.pieces.begin(), rest.pieces.end());
+    return absl::OkStatus();
+  };
   const auto make_state = [&](const std::string& dir) -> absl::Status {
     ReplayOptions replay{.archive_dir = from, .work_dir = absl::StrCat(dir, "-replay"), .progress = options.progress};
     if (const auto* before = std::get_if<ToBeforeDelete>(&options.target)) {
@@ -158,7 +170,10 @@ absl::StatusOr<RestoredFromArchive> RestoreFromArchive(const ArchiveRestoreOptio
     restored.reached = replayed.reached;
     return absl::OkStatus();
   };
-  KEEL_ASSIGN_OR_RETURN(restored.member, RestoreState(options.member, make_state));
+  KEEL_ASSIGN_OR_RETURN(restored.member, RestoreState(member, make_state));
+  if (std::holds_alternative<archive::ToEnd>(FirstTarget(options)) && !options.selection.tries_members) {
+    if (const std::string left_out = planner.LeftOutAfter(end); !left_out.empty()) AddWarning(left_out, &restored);
+  }
   if (!identities.empty() && !IsEncrypted(plan)) {
     AddWarning("the restore has used files that are not encrypted, and so not authenticated", &restored);
   }

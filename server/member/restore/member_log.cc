@@ -260,6 +260,7 @@ absl::Status MakeInitialState(const RestoreOptions& options, const std::string& 
 absl::Status ReplayMemberLogs(const RestoreOptions& options, const std::function<absl::Status()>& adjust,
                               storage::StateStore* store, Restored* restored) {
   KEEL_ASSIGN_OR_RETURN(const std::vector<FormerCluster> clusters, FindFormerLogs(options.with_logs, options.keys));
+  const bool goes_on = options.after_logs && clusters.size() == 1 && KnowsAny(clusters.front(), *store);
   for (const FormerCluster& logs : clusters) {
     if (&logs == &clusters.front()) {
       KEEL_RETURN_IF_ERROR(LeadUpTo(options, logs, adjust, store));
@@ -270,7 +271,7 @@ absl::Status ReplayMemberLogs(const RestoreOptions& options, const std::function
     }
     KEEL_RETURN_IF_ERROR(ReplayCluster(options, logs, store, restored));
   }
-  return absl::OkStatus();
+  return goes_on ? options.after_logs(store) : absl::OkStatus();
 }
 
 }  // namespace keel::server

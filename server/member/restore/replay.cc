@@ -234,6 +234,17 @@ absl::StatusOr<Replayed> ReplayArchive(const archive::Plan& plan, const ReplayOp
   return replayed;
 }
 
+absl::StatusOr<std::optional<Replayed>> ReplayOnward(const archive::Plan& plan, const ReplayOptions& options,
+                                                     storage::StateStore* store) {
+  if (plan.pieces.empty()) return std::nullopt;
+  KEEL_ASSIGN_OR_RETURN(const archive::Piece piece, ReadPiece(options.archive_dir, plan.pieces.front()));
+  const archive::Position own = archive::PositionOf(*store);
+  const archive::Position& first = piece.moments.front().position;
+  if ((own.index == first.index ? first.term : piece.entries[own.index - first.index - 1].id.term.value()) != own.term)
+    return std::nullopt;
+  return Replayer(plan, options, store).Run(own);
+}
+
 absl::Status ReplayEntries(std::span<const raft::Entry> entries, storage::StateStore* store) {
   return Replayer({}, {.archive_dir = std::string()}, store).Run(entries);
 }

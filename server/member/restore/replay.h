@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -31,6 +32,11 @@ struct Replayed {
 // Replays `plan`. After the base and after each group of entries, compares the revision and the running hash with the
 // archived values. Returns kDataLoss if they differ or a file is damaged.
 absl::StatusOr<Replayed> ReplayArchive(const archive::Plan& plan, const ReplayOptions& options);
+
+// Replays the pieces of `plan` on a store that has reached the first one. Returns nullopt, and changes nothing, if the
+// archive has an entry of another term at the store's position.
+absl::StatusOr<std::optional<Replayed>> ReplayOnward(const archive::Plan& plan, const ReplayOptions& options,
+                                                     storage::StateStore* store);
 
 // Applies `entries`, which follow the store's position, in the same way.
 absl::Status ReplayEntries(std::span<const raft::Entry> entries, storage::StateStore* store);

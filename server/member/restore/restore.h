@@ -13,6 +13,7 @@
 #include "server/member/config.h"
 #include "server/upkeep/archive/location.h"
 #include "storage/import/etcd_snapshot.h"
+#include "storage/state/state_store.h"
 
 namespace keel::server {
 
@@ -40,6 +41,8 @@ struct RestoreOptions {
   bool trusts_logs = false;                 // Those logs need no hash that proves it.
   bool ends_early = false;                  // The state is that of a moment before the end of an archive.
   std::string wal_dir = {};                 // The log is linked to it. It must not exist, or be empty.
+  // Gets the state after `with_logs`, if those are of the backup's own cluster. May be null.
+  std::function<absl::Status(storage::StateStore*)> after_logs = nullptr;
 };
 
 struct Restored {

@@ -85,9 +85,8 @@ bool NeedsCheck(const ArchiveFile& file, Checked depth) { return depth > file.ch
 absl::Status CheckAndNote(const Location& dir, Checked depth, ArchiveFile* file, OnRead on_read) {
   if (!NeedsCheck(*file, depth)) return absl::OkStatus();
   absl::Status read = ReadFurther(dir, depth, file, on_read);
-  // For a body, kPermissionDenied means a wrong identity.
-  const bool is_withheld =
-      dir.is_bucket() && (absl::IsAborted(read) || (absl::IsPermissionDenied(read) && depth == Checked::kHeader));
+  const bool may_skip = dir.options().skips_forbidden || (dir.is_bucket() && depth == Checked::kHeader);
+  const bool is_withheld = (dir.is_bucket() && absl::IsAborted(read)) || (may_skip && absl::IsPermissionDenied(read));
   if (!read.ok() && !is_withheld && !absl::IsDataLoss(read) && !absl::IsUnimplemented(read)) return read;
   file->problem = std::move(read);
   file->checked = depth;
@@ -193,7 +192,7 @@ absl::StatusOr<Catalog> ScanArchive(const Location& dir, absl::FunctionRef<Check
     if (wanted >= Checked::kHeader) headers.push_back(&file);
     if (wanted == Checked::kContents) contents.push_back(&file);
   }
-  if (dir.is_bucket()) KEEL_RETURN_IF_ERROR(CheckMayRead(dir, headers));
+  if (dir.is_bucket() || dir.options().skips_forbidden) KEEL_RETURN_IF_ERROR(CheckMayRead(dir, headers));
   KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kHeader, headers));
   KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kContents, contents));
   // Retention may have removed files since the listing.

@@ -24,8 +24,8 @@ enum class Checked { kName, kHeader, kContents };
 struct ArchiveFile {
   FileName name;
   Checked checked = Checked::kName;
-  // kDataLoss if the file is damaged, and kUnimplemented if a newer version wrote it. An object in a bucket may also
-  // be cold or forbidden.
+  // kDataLoss if the file is damaged, and kUnimplemented if a newer version wrote it. A file is forbidden if it lacks
+  // rights, or if no identity fits. An object in a bucket may also be cold.
   absl::Status problem;
   FileHeader header;  // Valid only if is_usable().
 

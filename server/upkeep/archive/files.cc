@@ -31,9 +31,15 @@ constexpr uint64_t kUsualHeaderBytes = 1024;
 absl::StatusOr<uint64_t> ReadPart(const std::string& path, uint64_t offset, uint64_t bytes_max, ChunkSink sink) {
   if (storage::KeysFor(path) != nullptr) return ReadDecrypted(path, offset, bytes_max, sink);
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (fd < 0) return storage::ErrnoStatus(errno, absl::StrCat("open ", path));
-  const absl::Cleanup close_file = [fd] { close(fd); };
   struct stat found = {};
+  if (fd < 0) {
+    const int error = errno;
+    // Such a name must not pass for that of a file which the retention has just removed.
+    if (error == ENOENT && lstat(path.c_str(), &found) == 0 && S_ISLNK(found.st_mode))
+      return absl::DataLossError("the file is a link to nothing");
+    return storage::ErrnoStatus(error, absl::StrCat("open ", path));
+  }
+  const absl::Cleanup close_file = [fd] { close(fd); };
   if (fstat(fd, &found) != 0) return storage::ErrnoStatus(errno, absl::StrCat("stat ", path));
   if (!S_ISREG(found.st_mode)) return absl::DataLossError("not a regular file");
   const auto size = static_cast<uint64_t>(found.st_size);
@@ -116,9 +122,8 @@ absl::StatusOr<FileHeader> ReadBody(const Location& dir, const FileHeader& heade
     return absl::IsPermissionDenied(decrypted) ? absl::OkStatus() : decrypted;
   }));
   if (decrypted.ok()) return decryptor.Finish(sink);
-  return absl::PermissionDeniedError(absl::StrCat(
-      FileName::Of(header).ToString(), " of the member ", header.origin.member_name, ": ", decrypted.message(),
-      ". If only that member has another recipient, restore from a different one with --member"));
+  return absl::PermissionDeniedError(absl::StrCat(FileName::Of(header).ToString(), " of the member ",
+                                                  header.origin.member_name, ": ", decrypted.message()));
 }
 
 absl::Status CheckBody(const Location& dir, const FileHeader& header, absl::FunctionRef<void(size_t bytes)> on_read) {

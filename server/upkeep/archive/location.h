@@ -29,6 +29,7 @@ class Location {
     ByteProgress progress;                  // It may be null, and is called by one thread at a time.
     const std::atomic<bool>* cancelled = nullptr;
     storage::Keyring member_keys = {};  // They open the pieces that were copied out of an encrypted data directory.
+    bool skips_forbidden = false;  // A file that lacks rights or an identity ends no check, but counts as unusable.
   };
 
   Location() = default;

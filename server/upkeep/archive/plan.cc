@@ -103,6 +103,14 @@ class Router {
     return absl::OutOfRangeError("the window begins there");
   }
 
+  absl::StatusOr<Plan> RouteTo(OnwardFrom from) const {
+    uint64_t last_index = from.index;
+    for (const ArchiveFile* piece : pieces_) {
+      if (piece->header.first.position.index <= last_index) last_index = std::max(last_index, piece->name.last_index);
+    }
+    return Chain({.name = {.last_index = from.index}}, last_index);
+  }
+
   absl::StatusOr<Plan> RouteTo(ToRevision target) const {
     const int64_t revision = target.revision;
     const std::string what = absl::StrCat("revision ", revision);
@@ -220,8 +228,9 @@ class Router {
     return absl::DataLossError(
         absl::StrCat(what, " cannot be restored: the archive has a gap after ", MomentText(last),
                      is_closed ? absl::StrCat(" until ", MomentText(coverage_.windows[window + 1].from)) : "",
-                     DamageAfter(last.position.index), "; --to-revision ", last.position.revision,
-                     " restores what is before the gap; a member's log may cover it (--with-log)"));
+                     DamageAfter(last.position.index),
+                     "; a member's log may cover it (`keelctl restore --with-log`); otherwise --to-revision ",
+                     last.position.revision, " restores what is before the gap"));
   }
 
   const Location& dir_;
@@ -231,21 +240,17 @@ class Router {
   const std::vector<const ArchiveFile*> pieces_;
 };
 
-// Verifies the checksums of the files that `wanted` selects. Returns true if all are intact.
-absl::StatusOr<bool> CheckContents(const Location& dir, absl::FunctionRef<bool(const ArchiveFile&)> wanted,
-                                   History* history) {
-  std::vector<ArchiveFile*> files;
-  for (ArchiveFile& file : history->files) {
-    if (!file.is_usable() || !wanted(file)) continue;
-    if (file.header.is_encrypted && dir.options().identities.empty()) {
-      return absl::PermissionDeniedError(
-          absl::StrCat("the archive in ", dir.name(),
-                       " is encrypted; name the file with its age identity, in keelctl with --identity"));
-    }
-    files.push_back(&file);
+// Returns the last file of a member if its header is unknown, or null. Only headers can show a branch.
+const ArchiveFile* FindUnreadEnd(const History& history) {
+  std::map<uint64_t, const ArchiveFile*> newest;
+  for (const ArchiveFile& file : history.files) {
+    const ArchiveFile*& known = newest[file.name.directory_id];
+    if (known == nullptr || file.name.sequence > known->name.sequence) known = &file;
   }
-  KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kContents, files));
-  return std::all_of(files.begin(), files.end(), [](const ArchiveFile* file) { return file->is_usable(); });
+  for (const auto& [directory, file] : newest) {
+    if (file->header.origin.directory_id == 0 && !file->is_cold()) return file;
+  }
+  return nullptr;
 }
 
 }  // namespace
@@ -263,30 +268,114 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
   }
   SeparateBranches(&catalog);
   KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection));
-  if (!selection.member.empty()) KEEL_RETURN_IF_ERROR(KeepMember(selection.member, &history));
-  return Planner(dir, std::move(history));
+  Planner planner(dir, std::move(history));
+  planner.furthest_ = planner.history_.files.back();
+  if (!selection.member.empty()) KEEL_RETURN_IF_ERROR(KeepMember(selection.member, &planner.history_));
+  if (selection.tries_members) KEEL_RETURN_IF_ERROR(planner.TryMembers());
+  return planner;
+}
+
+absl::Status Planner::TryMembers() {
+  std::map<uint64_t, const ArchiveFile*> newest;
+  for (const ArchiveFile& file : history_.files) {
+    if (!file.is_usable()) continue;
+    // A piece is quicker to read than a base that ends at the same entry.
+    const ArchiveFile*& known = newest[file.name.directory_id];
+    if (known == nullptr || !file.is_base() || file.name.last_index > known->name.last_index) known = &file;
+  }
+  for (const auto& [directory, tried] : newest)
+    KEEL_RETURN_IF_ERROR(CheckContents([only = tried](const ArchiveFile& file) { return &file == only; }).status());
+  if (passed_over_.size() == newest.size()) return refusal_;
+  std::erase_if(history_.files,
+                [this](const ArchiveFile& file) { return passed_over_.contains(file.name.directory_id); });
+  refusal_ = absl::OkStatus();
+  return absl::OkStatus();
 }
 
 absl::StatusOr<Plan> Planner::PlanFor(const Target& target) {
+  absl::StatusOr<Plan> plan = FindPlan(target);
+  if (!plan.ok() && refusal_.ok()) return plan;
+  if (!plan.ok()) {
+    const absl::StatusOr<Plan> rest = FindPlan(ToEnd{.may_stop_at_gap = true});
+    if (!rest.ok()) return refusal_;
+    const Moment& end = (rest->pieces.empty() ? rest->base : rest->pieces.back()).last;
+    return absl::PermissionDeniedError(
+        absl::StrCat(refusal_.message(), ". The other files reach ", MomentText(end),
+                     "; a member's log may have the rest (`keelctl restore --with-log`), and --to-revision ",
+                     end.position.revision, " gives it up"));
+  }
+  const auto warn = [&plan](const auto&... text) {
+    absl::StrAppend(&plan->warning, plan->warning.empty() ? "" : "; ", text...);
+  };
+  if (history_.abandoned_id != 0) {
+    warn("the cluster once went back to an earlier state; `keelctl restore --history ", IdText(history_.abandoned_id),
+         "` gives the writes that it left behind");
+  }
+  for (const auto& [directory, name] : passed_over_) {
+    warn("files of the member ", name,
+         " cannot be decrypted or read, and were passed over; compare the members' --archive-recipient with the "
+         "identity");
+  }
+  if (const ArchiveFile* const unknown = FindUnreadEnd(history_); unknown != nullptr) {
+    warn("the newest file of a member, ", unknown->name.ToString(),
+         ", cannot be read; if the cluster was recovered from that member, the writes since are missing");
+  }
+  return plan;
+}
+
+std::string Planner::LeftOutAfter(uint64_t index) const {
+  if (furthest_.name.last_index <= index) return "";
+  const std::string& member = furthest_.header.origin.member_name;
+  return absl::StrCat("the writes after entry ", index, " are left out, although files",
+                      member.empty() ? "" : " of the member " + member, " reach entry ", furthest_.name.last_index,
+                      "; `keelctl archive status` shows gaps and damage");
+}
+
+absl::StatusOr<Plan> Planner::FindPlan(const Target& target) {
   if (const auto* to = std::get_if<ToTime>(&target)) {
     const auto covers = [to](const ArchiveFile& file) {
       return file.header.earliest <= to->time && to->time <= file.header.latest;
     };
-    KEEL_RETURN_IF_ERROR(CheckContents(dir_, covers, &history_).status());
+    for (bool is_checked = false; !is_checked;) {
+      KEEL_ASSIGN_OR_RETURN(is_checked, CheckContents(covers));
+    }
   }
   while (true) {
     KEEL_ASSIGN_OR_RETURN(Plan plan, Router(dir_, history_).Route(target));
     std::set<std::string> names = {FileName::Of(plan.base).ToString()};
     for (const FileHeader& piece : plan.pieces) names.insert(FileName::Of(piece).ToString());
     const auto is_planned = [&names](const ArchiveFile& file) { return names.contains(file.name.ToString()); };
-    KEEL_ASSIGN_OR_RETURN(const bool are_intact, CheckContents(dir_, is_planned, &history_));
-    if (!are_intact) continue;
-    if (history_.abandoned_id != 0) {
-      absl::StrAppend(&plan.warning, plan.warning.empty() ? "" : "; ",
-                      "the cluster once went back to an earlier state; `keelctl restore --history ",
-                      IdText(history_.abandoned_id), "` gives the writes that it left behind");
+    KEEL_ASSIGN_OR_RETURN(const bool are_usable, CheckContents(is_planned));
+    if (are_usable) return plan;
+  }
+}
+
+absl::StatusOr<bool> Planner::CheckContents(absl::FunctionRef<bool(const ArchiveFile&)> wanted) {
+  std::vector<ArchiveFile*> files;
+  for (ArchiveFile& file : history_.files) {
+    if (!file.is_usable() || !wanted(file)) continue;
+    if (file.header.is_encrypted && dir_.options().identities.empty()) {
+      PassOverMemberOf(file, absl::PermissionDeniedError(absl::StrCat(
+                                 "the archive in ", dir_.name(),
+                                 " is encrypted; name the file with its age identity, in keelctl with --identity")));
+      return false;
     }
-    return plan;
+    files.push_back(&file);
+  }
+  KEEL_RETURN_IF_ERROR(CheckFiles(dir_, Checked::kContents, files));
+  const auto denied = std::ranges::find_if(files, &ArchiveFile::is_forbidden);
+  if (denied != files.end()) PassOverMemberOf(**denied, (*denied)->problem);
+  return std::ranges::all_of(files, &ArchiveFile::is_usable);
+}
+
+// The member's other encrypted files are not tried, so that a wrong identity does not have the whole archive read.
+void Planner::PassOverMemberOf(const ArchiveFile& file, const absl::Status& refusal) {
+  refusal_.Update(refusal);
+  passed_over_[file.name.directory_id] = file.header.origin.member_name;
+  for (ArchiveFile& other : history_.files) {
+    if (other.name.directory_id == file.name.directory_id && other.is_usable() && other.header.is_encrypted &&
+        other.checked != Checked::kContents)
+      other.problem = refusal;
   }
 }
 

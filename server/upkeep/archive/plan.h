@@ -3,6 +3,7 @@
 // Selects the archive files that restore the point that a user asks for.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -30,7 +31,11 @@ struct ToRevision {
 struct ToEarlierStretch {
   uint64_t index = 0;
 };
-using Target = std::variant<ToEnd, ToTime, ToRevision, ToEarlierStretch>;
+// Goes on from a state that has reached the entry `index`, for as far as the pieces do. The plan has no base.
+struct OnwardFrom {
+  uint64_t index = 0;
+};
+using Target = std::variant<ToEnd, ToTime, ToRevision, ToEarlierStretch, OnwardFrom>;
 
 struct Plan {
   FileHeader base;
@@ -45,10 +50,13 @@ struct Selection {
   std::string history;        // A history or cluster id in hexadecimal. May be empty if the archive has one history.
   std::string member;         // If empty, the files of all members are used.
   bool takes_newest = false;  // If several histories fit, the newest is used.
+  // Tries the newest file of each member first. A member whose file no identity fits is left out, with a warning.
+  bool tries_members = false;
 };
 
 // Plans restores from one history. Verifies the checksum of every file in a plan. Where possible, replaces a damaged
-// file with other members' files or an older base. Owned by one thread.
+// file with other members' files or an older base, and likewise the files of a member that no identity fits. Owned by
+// one thread.
 class Planner {
  public:
   // Returns kFailedPrecondition if the archive is empty or has files of a newer version, or if `selection` does not
@@ -60,13 +68,26 @@ class Planner {
   // restored instead. Returns kPermissionDenied if a needed file is encrypted and no identity fits.
   absl::StatusOr<Plan> PlanFor(const Target& target);
 
+  // Says which later entries the archive has, also of other members than the selected one. Returns an empty string if a
+  // restore through the entry `index` leaves nothing out.
+  std::string LeftOutAfter(uint64_t index) const;
+
   const std::string& dir() const { return dir_.name(); }
 
  private:
   Planner(Location dir, History history) : dir_(std::move(dir)), history_(std::move(history)) {}
 
+  absl::Status TryMembers();
+  absl::StatusOr<Plan> FindPlan(const Target& target);
+  // Verifies the checksums of the files that `wanted` selects. Returns true if all are usable.
+  absl::StatusOr<bool> CheckContents(absl::FunctionRef<bool(const ArchiveFile&)> wanted);
+  void PassOverMemberOf(const ArchiveFile& file, const absl::Status& refusal);
+
   Location dir_;
   History history_;
+  ArchiveFile furthest_;                         // It may be of a member that the selection leaves out.
+  std::map<uint64_t, std::string> passed_over_;  // The names of the members that no identity fits, by directory id.
+  absl::Status refusal_;                         // The first error of that kind.
 };
 
 }  // namespace keel::server::archive

@@ -55,7 +55,7 @@ class WithLogTest(OutageCase):
         a.launch()
         self.advice("impossible, restore the --archive-dir of .* with --with-log", a)
         kill(a)
-        self.assertIn("(--with-log)", restore(a, "restore", "--from=archive", log=""))
+        self.assertIn("(`keelctl restore --with-log`)", restore(a, "restore", "--from=archive", log=""))
         self.assertIn("restored 3 keys", restore(a, "restore", "--from=archive", log=a.name))
 
     def test_the_waiting_pieces_of_an_encrypted_member_complete_the_archive(self):
@@ -246,16 +246,52 @@ class WithLogTest(OutageCase):
         self.assertIn("Warning: no hash has proved", restore(*self.static(1), "snapshot", "restore", "backup", "--trust-log", log="copy"))
         self.assertIn("restored 6 keys", restore(a, "restore", log="copy"))
 
+    def archive_keys(self, member, numbers):
+        """Returns the pieces that each write has added."""
+        added = []
+        for number in numbers:
+            before = set(glob.glob("archive/*.piece"))
+            self.put(member, f"key{number}")
+            archived = f"to revision {member.call('maintenance/status')['header']['revision']} "
+            self.wait(lambda archived=archived: archived in run(KEELCTL, "archive", "status", "archive").text)
+            added.append(set(glob.glob("archive/*.piece")) - before)
+        return added
+
+    def test_a_restore_returns_to_the_archive_where_the_log_ends_and_names_what_it_leaves_out(self):
+        (a,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
+        pieces = self.archive_keys(a, range(3))
+        a.stop()
+        shutil.copytree(a.name, "lagging")
+        pieces += self.archive_keys(*self.launch(a), range(3, 6))
+        a.stop()
+        for piece in pieces[1]:
+            os.truncate(piece, 0)
+        self.assertIn("restored 6 keys", restore(*self.static(1), "restore", "--from=archive", log="lagging"))
+        for piece in glob.glob("archive/*.piece"):
+            if piece >= min(pieces[5]):
+                os.remove(piece)
+                os.symlink("nowhere", piece)
+        text = restore(*self.static(1), "restore", "--from=archive", log="lagging")
+        self.assertRegex(text, "(?s)the newest file of a member.*are left out.*restored 5 keys")
+
+    def test_restore_from_takes_no_older_cluster_for_one_whose_files_are_unreadable(self):
+        (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
+        self.archive_keys(a, [0])
+        lose(a)
+        older = set(glob.glob("archive/*"))
+        a.set("--restore-from=archive", "--repeat-restore")
+        self.archive_keys(*self.launch(a), [1])
+        lose(a)
+        for file in set(glob.glob("archive/*")) - older:
+            os.truncate(file, 0)
+        a.launch()
+        self.says(a, "it may have written last")
+
     def test_a_log_covers_a_gap_in_the_archive_and_a_second_outage_needs_no_new_backup(self):
         (a,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
-        pieces = []
-        for number in range(3):
-            self.put(a, f"key{number}")
-            archived = f"to revision {number + 2} "
-            self.wait(lambda archived=archived: archived in run(KEELCTL, "archive", "status", "archive").text)
-            pieces.append(set(glob.glob("archive/*.piece")))
+        pieces = self.archive_keys(a, range(3))
         lose_states(a)
-        for piece in pieces[1] - pieces[0]:
+        for piece in pieces[1]:
             os.remove(piece)
         self.assertIn("restored 3 keys", restore(a, "restore", "--from=archive", log=a.name))
         a.set("--archive-dir=")

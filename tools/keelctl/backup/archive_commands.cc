@@ -145,7 +145,10 @@ Outcome RunArchiveStatus(Context& context, const ArchiveFlags& flags) {
   {
     ProgressBar bar(context.err.raw(), "scanning");
     catalog = server::archive::ScanArchive(
-        {flags.archive(), {.identities = *identities, .progress = std::bind_front(&ProgressBar::ShowBytes, &bar)}},
+        {flags.archive(),
+         {.identities = *identities,
+          .progress = std::bind_front(&ProgressBar::ShowBytes, &bar),
+          .skips_forbidden = true}},
         [&flags](const auto&) { return flags.quick ? Checked::kHeader : Checked::kContents; });
   }
   if (!catalog.ok()) return Outcome::Of(catalog.status());

@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/clock.h"
@@ -22,7 +23,8 @@ namespace {
 absl::StatusOr<HashKvResponse> HashAtEnd(const server::archive::Plan& plan, const StatusResponse& start,
                                          absl::Duration lag_max, Client& client) {
   const server::archive::Moment& end = (plan.pieces.empty() ? plan.base : plan.pieces.back()).last;
-  const std::string ends = "the archive ends with " + server::archive::MomentText(end);
+  const std::string ends = absl::StrCat(plan.warning, plan.warning.empty() ? "" : "; ", "the archive ends with ",
+                                        server::archive::MomentText(end));
   absl::StatusOr<HashKvResponse> hash =
       client.maintenance().HashKv("", end.position.revision, {.timeout = absl::Minutes(10)});
   if (!hash.ok()) {
@@ -82,6 +84,7 @@ absl::StatusOr<Verified> VerifyArchive(VerifyOptions options, Client& client) {
     selection.history = server::archive::IdText(status.header.cluster_id);
     selection.takes_newest = true;
   }
+  options.restore.selection.tries_members = true;  // The next restore may need other members' files than this one.
   Interrupt::Install();
   std::string dir = ScratchTemplate();
   if (mkdtemp(dir.data()) == nullptr) return storage::ErrnoStatus(errno, absl::StrCat("create ", dir, " (TMPDIR)"));
@@ -103,6 +106,11 @@ absl::StatusOr<Verified> VerifyArchive(VerifyOptions options, Client& client) {
   for (absl::Duration pause = absl::Milliseconds(500);; pause *= 2) {
     const bool is_last = Clock::Real().Now() >= deadline;
     absl::StatusOr<Verified> verified = RestoreAndCompare(options, status, client);
+    if (const absl::string_view why = verified.status().message(); absl::StrContains(why, " is damaged: ")) {
+      return absl::DataLossError(absl::StrCat(why,
+                                              ". While the cluster runs, move the damaged files away and restart their "
+                                              "members, which then take a new base"));
+    }
     if (is_last || !absl::IsOutOfRange(verified.status())) return verified;
     remove(options.restore.member.data_dir);
     absl::SleepFor(std::min(pause, deadline - Clock::Real().Now()));
