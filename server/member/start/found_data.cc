@@ -214,6 +214,7 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
     const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
     const FoundOnVolumes found{own, member_->identity.starts, log_end, config_.has_run, member_->identity.name};
     advice = FindWrongVolume(config_, *note, found);
+    if (advice.has_value() && config_.has_run) NoteExchange(config_, *note);
     if (IsFellowsDirectory(config_, *note, found)) own.set_directory_of(found.name);
   }
   if (note.has_value() && !advice.has_value() && is_empty && (note->has_served || !config_.join.empty()) &&

@@ -29,7 +29,7 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
        << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " " << note.flags_id << " "
-       << note.consent << " " << note.backup_id << " " << note.rollback_revision << " "
+       << note.consent << " " << note.backup_id << " " << note.rollback_revision << " " << note.was_exchanged << " "
        << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls) << " "
        << std::quoted(note.ports) << "\n";
   for (const VolumePlace& place : note.places) {
@@ -75,7 +75,7 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
       note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied >>
       note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >> note.rollback_revision >>
-      std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports);
+      note.was_exchanged >> std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports);
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;
@@ -200,6 +200,11 @@ void NoteProgress(const Config& config, const storage::MemberIdentity& identity,
   WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
 }
 
+void NoteExchange(const Config& config, VolumeNote note) {
+  if (!std::exchange(note.was_exchanged, true))
+    WriteVolumeNote(config, note).IgnoreError();  // The next look tries again.
+}
+
 bool NoteForce(const Config& config) {
   std::optional<VolumeNote> note = ReadVolumeNote(config);
   if (!note.has_value()) return false;
@@ -237,7 +242,7 @@ std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNot
       return absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it", or_else);
     const bool has_moved = now->within != noted.within || now->mounts > std::max<size_t>(noted.mounts, 1);
     const bool is_exchanged = has_moved || now->file_system != noted.file_system;
-    if (is_older[i] && (is_exchanged || (found.has_run && now->inode != noted.inode)))
+    if (is_older[i] && (is_exchanged || ((found.has_run || note.was_exchanged) && now->inode != noted.inode)))
       return absl::StrCat(part, " has been mounted over or exchanged, and is an older copy or damaged; undo that",
                           or_else);
     // An empty volume in the very same place is a replaced disk.

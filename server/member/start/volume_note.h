@@ -31,6 +31,7 @@ struct VolumeNote {
   int64_t restored_revision = 0;      // It is the revision at `applied_index` if the cluster has ever had a rollback.
   bool has_served = false;            // The directory has applied an entry here, in any of its runs.
   bool was_emptied = false;           // The directory is still blank, and a former peer may have its cluster's data.
+  bool was_exchanged = false;         // The running member has found other files in the place of its own.
   uint64_t replaced_id = 0;           // The directory that has run here before this one, or zero.
   uint64_t flags_id = 0;              // The cluster id that follows from --initial-cluster.
   uint32_t consent = 0;               // A hash of --restore-from and --form-empty, or zero without them.
@@ -49,6 +50,8 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config);
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
                  int64_t started_at);
 void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store);
+// Sets `was_exchanged`, so that a restart does not pass for the operator's consent.
+void NoteExchange(const Config& config, VolumeNote note);
 // Sets `was_forced` from the flags. Returns false if there is no note, or it cannot be written.
 bool NoteForce(const Config& config);
 
