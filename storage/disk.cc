@@ -72,6 +72,16 @@ class PosixFile final : public DiskFile {
 
   void DropCache() override { (void)::posix_fadvise(fd_, 0, 0, POSIX_FADV_DONTNEED); }
 
+  // It asks for no times, because Linux would then have to update them at the next write.
+  bool IsGoneFrom(const std::string& path, uint64_t bytes) const override {
+    struct statx named;
+    struct statx own;
+    if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_SIZE, &named) != 0) return errno == ENOENT || errno == ENOTDIR;
+    if (::statx(fd_, "", AT_EMPTY_PATH, STATX_INO, &own) != 0) return false;
+    return named.stx_ino != own.stx_ino || named.stx_dev_major != own.stx_dev_major ||
+           named.stx_dev_minor != own.stx_dev_minor || named.stx_size < bytes;
+  }
+
  private:
   absl::Status WithPath(const absl::Status& status) const {
     absl::Status named(status.code(), absl::StrCat(status.message(), " ", path_));

@@ -38,6 +38,8 @@ class DiskFile {
   virtual absl::StatusOr<uint64_t> Size() const = 0;
   // Asks the system to serve the next reads from the device instead of its cache.
   virtual void DropCache() {}
+  // Returns true if `path` is known to name no file, another one than this, or one of less than `bytes`.
+  virtual bool IsGoneFrom(const std::string& /*path*/, uint64_t /*bytes*/) const { return false; }
 };
 
 // Thread-safe.

@@ -153,7 +153,19 @@ class RaftLogImpl final : public RaftLog {
         CheckSegments([&](const Segment& segment, uint64_t end) { return ScrubSegment(disk_, segment, end, pace); }));
   }
 
+  bool KeepsAppends() const override {
+    const auto newest = [this] {
+      std::lock_guard<std::mutex> lock(mu_);
+      return segments_.all().back();
+    };
+    const std::shared_ptr<const Segment> segment = newest();
+    // A segment that has got a successor in the meantime may have been recycled.
+    return !segment->file->IsGoneFrom(segment->path, segment->capacity) || newest() != segment;
+  }
+
   absl::Status CheckFilesExist() const override {
+    if (!KeepsAppends())
+      return absl::DataLossError(absl::StrCat("the newest segment in ", options_.dir, " is missing, replaced or cut"));
     return CheckSegments([this](const Segment& segment, uint64_t) {
       const absl::Status opened = disk_.Open(segment.path).status();
       return absl::IsNotFound(opened) ? absl::DataLossError(absl::StrCat(segment.path, " is missing")) : opened;

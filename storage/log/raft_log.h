@@ -96,6 +96,9 @@ class RaftLog : public raft::StableStore {
   virtual absl::Status Scrub(const ScrubPace& pace) const = 0;
   // Returns kDataLoss if a segment is no longer in its place. That does not count as damage(). Thread-safe.
   virtual absl::Status CheckFilesExist() const = 0;
+  // Returns false if the segment that takes the appends has been deleted, replaced or cut. Such a file still takes
+  // writes and syncs, but the next start would not find them. Thread-safe.
+  virtual bool KeepsAppends() const = 0;
   // The first damage that Read() or Scrub() has met, or OK. Thread-safe.
   virtual absl::Status damage() const = 0;
 };

@@ -179,6 +179,7 @@ class ApplierImpl final : public Applier {
   struct Completion {
     uint64_t request_id;
     ApplyResult result;
+    bool is_clients_write = false;
   };
 
   // The first of `entries`, as one batch; returns how many.
@@ -234,11 +235,27 @@ class ApplierImpl final : public Applier {
       }
     }
     if (options_.observer != nullptr) options_.observer->OnBatchApplied(absl::FromChrono(Stopwatch::now() - began));
+    LeaveUnstoredInDoubt(&completions);
     if (effects.over_quota) AnswerRefused(&completions);
     for (Completion& completion : completions) {
       proposer_->Complete(completion.request_id, std::move(completion.result));
     }
     return applied;
+  }
+
+  // The other members may have lost their logs too, so the outcome of such a write is unknown.
+  void LeaveUnstoredInDoubt(std::vector<Completion>* completions) {
+    if (std::ranges::none_of(*completions, &Completion::is_clients_write) || options_.keeps_writes()) return;
+    for (const Completion& completion : *completions) {
+      if (completion.is_clients_write) proposer_->Abandon(completion.request_id, errors::kTimedOut());
+    }
+    std::erase_if(*completions, [](const Completion& completion) { return completion.is_clients_write; });
+  }
+
+  // Alarms and changes of versions are left out, because a repair or an operator may need them while the log is gone.
+  static bool IsClientsWrite(const command::Command& command) {
+    return !command.internal() && !command.has_alarm() && !command.has_member_attributes() &&
+           !command.has_lease_checkpoint();
   }
 
   // Whoever is told that there is no room finds the alarm that says so. Leaves the others in `completions`.
@@ -304,7 +321,7 @@ class ApplierImpl final : public Applier {
                                         absl::FromChrono(end - begin));
         }
         result.timing = {.index = position.index, .execute_began = begin, .execute_ended = end};
-        if (waiting) completions->push_back({command->request_id(), std::move(result)});
+        if (waiting) completions->push_back({command->request_id(), std::move(result), IsClientsWrite(*command)});
         break;
       }
       case raft::EntryType::kMembership:

@@ -33,6 +33,9 @@ class Applier : public raft::StateMachine {
     };
     // These entries of one term are about to be applied, or a snapshot that ends with them is installed. Must not block.
     std::function<void(raft::Index first, raft::EntryId last)> on_committed = [](raft::Index, raft::EntryId) {};
+    // False: this member's log is gone, so its clients are not told that their writes are stored. Apply thread, once
+    // for each batch that answers a client.
+    std::function<bool()> keeps_writes = [] { return true; };
     ApplyObserver* observer = nullptr;  // Null: nobody counts.
     const Families* families = &Families::None();
     const storage::HiddenPrefixes* hidden = &storage::HiddenPrefixes::None();  // See CommandExecutor.
