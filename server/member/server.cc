@@ -391,6 +391,7 @@ class ServerImpl final : public Server {
                                 .answer_bytes_max = config_.max_reply_bytes,
                                 .on_full = [this](auto answer) { space_alarm_->Raise(std::move(answer)); },
                                 .on_committed = std::bind_front(&AncestryKeeper::NoteCommitted, &*ancestry_),
+                                .keeps_writes = [this] { return repairer_->KeepsWrites(); },
                                 .observer = &apply_times_,
                                 .families = member_.families,
                                 .hidden = member_.hidden},

@@ -326,6 +326,9 @@ class StartRules {
     };
     const bool is_told = FindAnswer(tells) != nullptr;
     // Without a founding id the answer may be that of a forced member, so Superseded() weighs it.
+    if (!flags_.joins && now_.is_removed && HoldsMostInOutage())
+      return Decision{kWait,
+                      "the member has been removed, but holds later writes than the others, which have no quorum"};
     if (!flags_.joins && now_.is_removed) return Decision{kRetire};
     if (!flags_.joins) return is_told && own_.founding_id() != 0 ? AsSuperseded(Decision{kRetire}) : std::nullopt;
     if (now_.is_removed || is_told || now_.record.leaves())
@@ -335,6 +338,13 @@ class StartRules {
       return std::nullopt;
     Decision decision = JoinAnew("the cluster has not admitted the new data directory");
     return decision.step == kLeave ? Verdict(std::move(decision)) : std::nullopt;
+  }
+  // The others can weigh only a member that answers.
+  bool HoldsMostInOutage() const {
+    const Standing* const best =
+        fellows_.Newest([this](const Standing& other) { return &other != &own_ && !other.is_outside(); });
+    return best != nullptr && LogEnd(*best) < LogEnd(own_) && fellows_.Newest(&Standing::has_leader) == nullptr &&
+           !fellows_.CanElect(CanVote);
   }
   // Returns true if a later leader would know this member, had an accepted loss not taken its admission.
   bool IsForgotten() const {

@@ -13,6 +13,14 @@ bool ClaimsMemberOf(const joining::Standing& lister, const Fellows& side) {
   });
 }
 
+// The other side may have removed that member before its recovery, without its knowledge. Without --join only the
+// member itself remembers the recovery, so those that it has added since could not stop with it.
+bool HasRecoveredFrom(const joining::Standing& member, const joining::Standing& other) {
+  return member.founding_id() != other.founding_id() &&
+         (absl::c_linear_search(member.former_foundings(), other.founding_id()) ||
+          (IsOnlyVoter(member) && member.has_recovery() && member.recovery().founding_id() == other.founding_id()));
+}
+
 }  // namespace
 
 Tenure TenureOf(const Fellows& side) {
@@ -46,8 +54,10 @@ const joining::Standing* ElderRival(const joining::Standing& own, const Survey& 
         absl::c_linear_search(ours.all(), &other))
       continue;
     const Fellows theirs(other, survey);
-    // Sides that have removed each other's members are separate clusters.
-    if (!ClaimsMemberOf(own, theirs) && !ClaimsMemberOf(other, ours)) continue;
+    // Sides that have removed each other's members are separate clusters, unless one was meant to replace the other.
+    if (!ClaimsMemberOf(own, theirs) && !ClaimsMemberOf(other, ours) && !HasRecoveredFrom(own, other) &&
+        !HasRecoveredFrom(other, own))
+      continue;
     if (HasFoundedAgain(other, own)) continue;
     if (HasFoundedAgain(own, other)) return &other;
     // Both sides compare the same numbers, so wrong clocks can change which side yields, but cannot make both yield.

@@ -73,6 +73,7 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   if (standing->log() == Standing::SOUND && standing->state() != Standing::UNREADABLE)
     CutAncestry(standing->last_index(), standing->mutable_ancestry());
   if (record.has_recovery()) *standing->mutable_recovery() = record.recovery();
+  *standing->mutable_known_urls() = record.known_urls();
   for (const uint64_t former : record.former_foundings()) {
     if (former != standing->founding_id() && !absl::c_linear_search(standing->former_foundings(), former))
       standing->add_former_foundings(former);

@@ -249,6 +249,13 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
                      is_left_behind ? " to go on with that data. To keep the data of the answering members instead, "
                                     : ", which loses nothing. If that is impossible, ");
   }
+  const auto has_open_state = [](const joining::Standing& each) {
+    return !each.waits() && each.state() == joining::Standing::MISSING && each.membership_index() > 0;
+  };
+  if (const joining::Standing* const holder = fellows.Newest(has_open_state); holder != nullptr) {
+    absl::StrAppend(&way->advice, "copy the keys out of ", holder->name(),
+                    " with `keelctl get --consistency=s`, because only its process still has that state. Then ");
+  }
   AdviseBetterRestores(fellows, way);
   const joining::Standing& archivist = fellows.BestArchivist();
   const joining::Standing* const best = fellows.Newest(HasToken);

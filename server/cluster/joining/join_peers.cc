@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/blocking_counter.h"
 #include "base/random.h"
+#include "server/cluster/healing/known_urls.h"
 #include "server/cluster/peer/member_forward.h"
 #include "server/transport/net/name_lookup.h"
 
@@ -119,9 +120,10 @@ std::vector<std::string> JoinPeers::NoteCaller(const joining::Request& request) 
   return urls;
 }
 
-Survey JoinPeers::Ask(const Applicant::Round& round, const std::set<std::string>& known, Haste haste) {
+Survey JoinPeers::Ask(const Applicant::Round& round, const std::set<std::string>& known, Haste haste,
+                      const joining::Standing* seeker) {
   timeout_ = haste == Haste::kQuick ? options_.timeout / 2 : options_.timeout;
-  if (round.to.empty()) return AskEverybody(round.request, known);
+  if (round.to.empty()) return AskEverybody(round.request, known, seeker);
   std::set<std::string> urls;
   for (const uint64_t process : round.to) urls.insert(found_at_[process]);
   Survey survey;
@@ -155,7 +157,8 @@ void JoinPeers::Rest() {
   io_ = nullptr;
 }
 
-JoinPeers::Results JoinPeers::Call(const std::set<std::string>& urls, const joining::Request& request) {
+JoinPeers::Results JoinPeers::Call(const std::set<std::string>& urls, const joining::Request& request,
+                                   const std::set<std::string>& strangers) {
   if (urls.empty()) return {};
   if (io_ == nullptr || !io_->status().ok()) io_ = std::make_unique<ClientIo>("joining-io");
   const bool joins = request.kind() == joining::Request::JOIN;
@@ -179,10 +182,26 @@ JoinPeers::Results JoinPeers::Call(const std::set<std::string>& urls, const join
     if (channel == nullptr)
       channel = std::make_unique<RpcChannel>(io_.get(), std::vector{*url},
                                              connection.WithTimeoutsOfAtLeast(options_.timeout));
-    calls_.Ask<joining::Standing>(channel.get(), absl::StrCat("/", kJoiningService, joins ? "/Join" : "/Ask"), request,
-                                  deadline, done);
+    calls_.Ask<joining::Standing>(channel.get(), absl::StrCat("/", kJoiningService, joins ? "/Join" : "/Ask"),
+                                  strangers.contains(text) ? joining::Request() : request, deadline, done);
   }
   pending.Wait();
+  return results;
+}
+
+JoinPeers::Results JoinPeers::CallAndSeek(std::set<std::string> urls, const joining::Request& request,
+                                          const joining::Standing& seeker) {
+  std::set<std::string> strangers;
+  for (const std::string& url : FormerUrls(seeker)) {
+    if (urls.insert(url).second) strangers.insert(url);
+  }
+  Results results = Call(urls, request, strangers);
+  joining::Request found;
+  for (const std::string& url : strangers) {
+    if (const auto& result = results.at(url); result.ok() && IsStraggler(seeker, *result)) found.add_peer_urls(url);
+    results.erase(url);
+  }
+  NoteCaller(found);
   return results;
 }
 
@@ -210,7 +229,8 @@ void JoinPeers::AskOlderVersions(const joining::Request& request, Results* resul
     member->set_has_leader(std::cmp_greater(2 * voters.size(), member->voters_size()));
 }
 
-Survey JoinPeers::AskEverybody(const joining::Request& request, std::set<std::string> urls) {
+Survey JoinPeers::AskEverybody(const joining::Request& request, std::set<std::string> urls,
+                               const joining::Standing* seeker) {
   Survey survey;
   std::vector<std::vector<Url>> resolved;  // One list for each address of --join.
   for (const Url& address : options_.addresses) {
@@ -222,7 +242,7 @@ Survey JoinPeers::AskEverybody(const joining::Request& request, std::set<std::st
       urls.insert(resolved.back().back().ToString());
     }
   }
-  Results results = Call(urls, request);
+  Results results = seeker != nullptr ? CallAndSeek(urls, request, *seeker) : Call(urls, request);
   for (size_t i = 0; i < resolved.size(); ++i) NoteSilence(options_.addresses[i], resolved[i], results, &survey);
   results.merge(Call(Mentioned(results), request));
   AskOlderVersions(request, &results);

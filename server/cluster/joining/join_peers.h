@@ -38,9 +38,11 @@ class JoinPeers {
 
   // Blocks until each recipient has answered or failed. A survey goes to the peer URLs in `known`, to every address
   // that the names of --join have now, and to the other processes that have called or been mentioned. With
-  // Haste::kQuick they get half the time.
+  // Haste::kQuick they get half the time. `seeker` may be null. Otherwise the survey also looks at its FormerUrls(),
+  // without saying who calls, and takes in the stragglers that it finds.
   enum class Haste : uint8_t { kPatient, kQuick };
-  Survey Ask(const Applicant::Round& round, const std::set<std::string>& known, Haste haste = Haste::kPatient);
+  Survey Ask(const Applicant::Round& round, const std::set<std::string>& known, Haste haste = Haste::kPatient,
+             const joining::Standing* seeker = nullptr);
   // These ask a process of the last survey for a piece of its state, and for entries of its log.
   absl::StatusOr<joining::CopyResponse> Copy(uint64_t process, const joining::CopyRequest& request);
   absl::StatusOr<joining::LendResponse> Lend(uint64_t process, const joining::LendRequest& request);
@@ -55,9 +57,13 @@ class JoinPeers {
   std::vector<std::string> NoteCaller(const joining::Request& request);
   template <typename Response, typename Request>
   absl::StatusOr<Response> Fetch(uint64_t process, const char* method, const Request& request);
-  Results Call(const std::set<std::string>& urls, const joining::Request& request);
+  // Those of `urls` that are also in `strangers` get an empty request.
+  Results Call(const std::set<std::string>& urls, const joining::Request& request,
+               const std::set<std::string>& strangers = {});
   void AskOlderVersions(const joining::Request& request, Results* results);
-  Survey AskEverybody(const joining::Request& request, std::set<std::string> urls);
+  Survey AskEverybody(const joining::Request& request, std::set<std::string> urls, const joining::Standing* seeker);
+  // Calls `urls`, and at the same time looks for stragglers, which then count as callers.
+  Results CallAndSeek(std::set<std::string> urls, const joining::Request& request, const joining::Standing& seeker);
   std::set<std::string> Mentioned(const Results& results);
   void NoteSilence(const Url& address, const std::vector<Url>& resolved, const Results& results, Survey* survey) const;
 

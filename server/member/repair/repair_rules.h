@@ -2,13 +2,9 @@
 
 // Decides what a running member does once it has found damage in its own data. Pure.
 
-#include <algorithm>
 #include <cstdint>
-#include <utility>
-#include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "absl/time/time.h"
 #include "raft/core.h"
 #include "raft/quorum.h"
 
@@ -18,6 +14,7 @@ enum class RepairStep : uint8_t {
   kWait,      // Stay in the quorum for now, but report not ready.
   kHandOver,  // Transfer leadership to another member.
   kRestart,   // Restart, which has a peer replace the damaged part.
+  kTakeTurn,  // Restart as soon as no other voter is about to (server/cluster/healing/turns.h).
   kHalt,      // Stop, because the only voter has no peer to repair it.
 };
 
@@ -49,18 +46,7 @@ inline RepairStep NextRepairStep(const raft::CoreStatus& status, bool has_failed
   if (status.leader == raft::kNobody) return RepairStep::kWait;
   // One member is repaired at a time, so that enough others can vote if the leader fails.
   if (status.leader_repairs_another) return RepairStep::kWait;
-  return may_leave ? RepairStep::kRestart : RepairStep::kWait;
-}
-
-// Followers that find damage at the same moment would each see the other connected, and take the quorum with them. So
-// the voters take turns by the wall clock. Each may leave in the first half of its second, and the others notice that
-// in the second half.
-inline bool MayLeaveAt(const raft::CoreStatus& status, absl::Time wall_clock) {
-  const std::vector<raft::MemberId>& voters = status.membership.voters;
-  if (status.abstains || std::ranges::count(voters, status.id) == 0) return true;
-  const auto half_seconds = static_cast<uint64_t>(absl::ToUnixMillis(wall_clock) / 500);
-  const auto rank = std::ranges::count_if(voters, [&status](raft::MemberId id) { return id < status.id; });
-  return std::cmp_equal(half_seconds % (2 * voters.size()), 2 * rank);
+  return may_leave ? RepairStep::kTakeTurn : RepairStep::kWait;
 }
 
 }  // namespace keel::server

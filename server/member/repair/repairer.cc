@@ -22,6 +22,7 @@ constexpr absl::Duration kRepairPoll = absl::Milliseconds(100);
 constexpr absl::Duration kFilesPoll = absl::Seconds(2);
 // The election timeouts between attempts to transfer leadership. Each attempt may block writes for one timeout.
 constexpr int kTimeoutsBetweenAttempts = 2;
+constexpr absl::Duration kTimeForTurn = absl::Seconds(3);  // Members that ask at once need a few surveys to agree.
 
 }  // namespace
 
@@ -88,6 +89,12 @@ void Repairer::RefuseLeaderOf(raft::Term term, const absl::Status& why) const {
   saved.ok() ? Restart() : options_.end(saved);
 }
 
+bool Repairer::KeepsWrites() {
+  if (data_.log->KeepsAppends()) return true;
+  has_missed_log_ = true;
+  return false;
+}
+
 absl::Status Repairer::Damage() const {
   absl::Status damage = data_.store->damage();
   damage.Update(data_.log->damage());
@@ -112,8 +119,8 @@ absl::Duration Repairer::Step() {
   if (awaits_repair_) WatchAbstention(status.core);
   if (!awaits_repair_ && member_->HasCaughtUp()) WatchOwnAlarm();
   WatchFiles();
-  if (const absl::Status damage = Damage(); !damage.ok() || lacks_files_)
-    Repair(damage.ok() ? absence_ : damage, status);
+  const absl::Status damage = Damage();
+  awaits_turn_ = (!damage.ok() || lacks_files_) && Repair(damage.ok() ? absence_ : damage, status);
   return has_ended_ ? Job::kUntilWoken : kRepairPoll;
 }
 
@@ -121,6 +128,7 @@ absl::Duration Repairer::Step() {
 // mount, so the member is sound again as soon as it is back.
 void Repairer::WatchFiles() {
   const absl::Time now = member_->clock->Now();
+  if (has_missed_log_.exchange(false) && !lacks_log_ && !lacks_state_) next_look_ = now;
   // Whatever has found damage may have found just that a file is gone.
   if (now < next_look_ && (has_logged_damage_ || Damage().ok())) return;
   next_look_ = now + kFilesPoll;
@@ -133,7 +141,7 @@ void Repairer::WatchFiles() {
   lacks_state_ = lacks_state;
   lacks_log_ = lacks_log;
   absence_ = lacks_state ? state : log;
-  member_->rollback->set_lacks_log(lacks_files_ && lacks_log);
+  member_->rollback->set_lacks_files(lacks_log || lacks_state);
   // The repair may have to wait for long, and only the state can keep the writes until then. The next look tries again.
   if (lacks_files_ && !lacks_state) data_.store->Flush().IgnoreError();
   if (!lacks_files_ && Damage().ok()) has_logged_damage_ = has_followed_ = false;
@@ -175,7 +183,7 @@ void Repairer::WatchOwnAlarm() {
   store_->Propose(Caller::Internal(), std::move(command), [](const absl::StatusOr<ApplyResult>&) {});
 }
 
-void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status) {
+bool Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status) {
   const auto is_connected = [this](raft::MemberId id) { return peers_->connected_since(id) != absl::InfiniteFuture(); };
   const bool has_failed = has_failed_;
   has_followed_ = has_followed_ || (status.core.leader != raft::kNobody && status.core.leader != status.core.id);
@@ -193,27 +201,28 @@ void Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
             : "found damage in this member's data; it is not ready, and is repaired once the others can do without it",
         {{"damage", std::string(damage.message())}});
   }
-  if (is_last_copy) return;
+  if (is_last_copy) return false;
   const absl::Time now = member_->clock->Now();
   // The former leader may be damaged too. It can leave only if it does not get the leadership back before its turn.
   const bool leads = status.core.role == raft::Role::kLeader;
   if (!std::exchange(has_led_, leads) && leads && has_followed_) {
-    next_attempt_ = now + kTimeoutsBetweenAttempts * options_.election_timeout +
-                    absl::Seconds(status.core.membership.voters.size());
+    next_attempt_ = now + kTimeoutsBetweenAttempts * options_.election_timeout + kTimeForTurn;
   }
   // Waiting after a leadership transfer also lets the new leader learn which followers are being repaired.
-  if (step == RepairStep::kWait || (now < next_attempt_ && !has_failed)) return;
+  if (step == RepairStep::kWait || (now < next_attempt_ && !has_failed)) return false;
   if (step == RepairStep::kHandOver) {
     const raft::MemberId successor = ChooseSuccessor(status, is_connected);
-    if (successor == raft::kNobody) return;
+    if (successor == raft::kNobody) return false;
     next_attempt_ = now + kTimeoutsBetweenAttempts * options_.election_timeout;
-    return member_->node->TransferLeadership(successor, next_attempt_, [](const absl::Status&) {});
+    member_->node->TransferLeadership(successor, next_attempt_, [](const absl::Status&) {});
+    return false;
   }
-  if (step == RepairStep::kRestart && !has_failed && !MayLeaveAt(status.core, absl::Now())) return;
+  if (step == RepairStep::kTakeTurn) return true;
   // Keeps running if the operator has accepted the damage, so that the intact data can be read.
-  if (step == RepairStep::kHalt && data_.damage.is_accepted && !has_failed) return;
+  if (step == RepairStep::kHalt && data_.damage.is_accepted && !has_failed) return false;
   has_ended_ = true;
   Restart(step == RepairStep::kHalt ? DamageNote::Kind::kHalted : DamageNote::Kind::kReplaceState);
+  return false;
 }
 
 // Leaves a note if the state is damaged, because the next start does not read the whole state and could miss the

@@ -48,6 +48,12 @@ class Repairer {
   // Restarts the member, and tells that start about any damage of the state.
   void Restart(DamageNote::Kind kind = DamageNote::Kind::kReplaceState) const;
 
+  // Returns false if the log is gone, and then has the job look at the files at once. It may be called before Start().
+  bool KeepsWrites();
+
+  // Returns true if the member would restart for a repair now, but must first agree on its turn with the others.
+  bool awaits_turn() const { return awaits_turn_; }
+
   // Returns true if the last look has missed a file of the state.
   bool lacks_state() const { return lacks_state_; }
   // Returns true once that has lasted for so long that each peer has looked at its own files too. The member then keeps
@@ -66,7 +72,8 @@ class Repairer {
   void WatchFiles();
   void WatchAbstention(const raft::CoreStatus& status);
   void WatchOwnAlarm();
-  void Repair(const absl::Status& damage, const raft::NodeStatus& status);
+  // Returns the new value of awaits_turn().
+  bool Repair(const absl::Status& damage, const raft::NodeStatus& status);
 
   const Options options_;
   const Bootstrapped& data_;
@@ -79,7 +86,9 @@ class Repairer {
   std::atomic<bool> lacks_files_ = false;  // Two looks in a row have missed a file.
   std::atomic<bool> lacks_state_ = false;
   std::atomic<bool> has_donor_ = false;
-  std::atomic<int64_t> repaired_at_ = 0;  // In Unix seconds.
+  std::atomic<bool> awaits_turn_ = false;
+  std::atomic<bool> has_missed_log_ = false;  // KeepsWrites() has failed since the job's last step.
+  std::atomic<int64_t> repaired_at_ = 0;      // In Unix seconds.
 
   // Only the background job uses these fields.
   std::vector<PeerStart> recorded_peers_;

@@ -141,8 +141,10 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
   if (hello != nullptr && !AwaitsAdmission(own)) round.request.set_hello(hello->SerializeAsString());
   // A peer whose host is down must not delay an ordinary restart for long.
   const bool is_ordinary = own.waits() && hello != nullptr && situation.damage.empty() && situation.waited < 1;
+  const bool seeks = HasAdmittedState(own) && !own.is_outside() && !own.has_leader() && situation.waited >= 1;
   return peers_.Ask(round, urls,
-                    is_ordinary && config_.join.empty() ? JoinPeers::Haste::kQuick : JoinPeers::Haste::kPatient);
+                    is_ordinary && config_.join.empty() ? JoinPeers::Haste::kQuick : JoinPeers::Haste::kPatient,
+                    seeks ? &own : nullptr);
 }
 
 void Inquiry::Advise(const Situation& situation, const Survey& survey) {

@@ -10,6 +10,7 @@
 #include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "server/cluster/healing/entry_loan.h"
+#include "server/cluster/healing/known_urls.h"
 #include "server/cluster/healing/other_cluster.h"
 #include "server/cluster/peer/peer_port.h"
 #include "server/member/first_start.h"
@@ -234,7 +235,7 @@ class Lobby {
       case kEnter: {
         KEEL_ASSIGN_OR_RETURN(Joined joined, FindInCluster(config_, *NewestList(survey)));
         WarnOfPassedOverArchive(NewestList(survey));
-        return Finish(data_.Create(std::move(joined)));
+        return Enter(std::move(joined), *NewestList(survey));
       }
       case kRun:
       case kRepair:
@@ -293,6 +294,14 @@ class Lobby {
                   "; to keep those writes, restore them with `keelctl restore --history` (docs/outage.md)");
   }
 
+  // The newcomer may be the last member that can find the one whose place it takes.
+  absl::Status Enter(Joined joined, const joining::Standing& sponsor) {
+    KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Create(std::move(joined)));
+    // This only helps after an accident, so a full disk must not stop the start here.
+    member.join_file->Update([&sponsor](joining::Record& record) { NoteKnownUrls(sponsor, &record); }).IgnoreError();
+    return Finish(std::move(member));
+  }
+
   absl::Status Finish(absl::StatusOr<Bootstrapped> member) {
     KEEL_RETURN_IF_ERROR(member.status());
     member->gone_back = gone_back_;
@@ -335,7 +344,7 @@ class Lobby {
       Joined joined{.cluster_id = grant->cluster_id(), .member_id = grant->granted_id()};
       AddPeersOf(*grant, joined.member_id, &joined.peers);
       if (after.record().promised_attempt() == 0) WarnOfPassedOverArchive(&*grant);
-      return Finish(data_.Create(std::move(joined)));
+      return Enter(std::move(joined), *grant);
     }
     if (!after.founds()) {
       if (after.hurries()) return absl::OkStatus();

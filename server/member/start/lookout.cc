@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 #include "absl/time/clock.h"
+#include "server/cluster/healing/known_urls.h"
+#include "server/cluster/healing/turns.h"
 #include "server/cluster/joining/layout.h"
 #include "server/member/server.h"
 #include "server/member/start/volume_note.h"
@@ -56,7 +58,11 @@ void Lookout::Start(Parts parts) {
   metrics.AddSeries({.name = "keel_member_drills",
                      .help = "1 if this member runs with --drill, so that its writes end with the process.",
                      .value = [this] { return config_.drill ? 1 : 0; }});
+  metrics.AddSeries({.name = "keel_member_could_found_alone",
+                     .help = "1 if this member has others, but its flags would found a new cluster without them.",
+                     .value = [this] { return CouldFoundAlone() ? 1 : 0; }});
   if (config_.drill) return;
+  NoteMembers();
   donor_.Offer(data_.store.get(), data_.data_dir->incoming_dir());
   looked_at_ = absl::ToUnixMicros(absl::Now());
   if (data_.tenure.since != Tenure::kNever) {
@@ -107,7 +113,8 @@ joining::Standing Lookout::DescribeData() const {
   *own.mutable_ancestry() = data_.ancestry->Get();
   if (parts_.member->HasCaughtUp())
     own.set_serves_since(own.rollback_index() == serves_after_ ? serves_since_ : looked_at_);
-  if (!data_.store->damage().ok() || parts_.repairer->lacks_state()) own.set_state(joining::Standing::DOUBTFUL);
+  if (!data_.store->damage().ok()) own.set_state(joining::Standing::DOUBTFUL);
+  if (parts_.repairer->lacks_state()) own.set_state(joining::Standing::MISSING);
   if (own.log() != joining::Standing::SOUND) {
     if (!data_.store->bootstrapped()) own.set_state(joining::Standing::MISSING);
     own.set_loss_token(
@@ -119,6 +126,7 @@ joining::Standing Lookout::DescribeData() const {
 joining::Standing Lookout::StandingFor(const joining::Request& request) const {
   joining::Standing own = DescribeData();
   inquiry_.Describe(data_.join_file->record(), &own);
+  own.set_asks_to_leave(asks_to_leave_);
   if (own.leads()) own.set_hello(parts_.network->Hello().SerializeAsString());
   own.set_caller_is_removed(std::ranges::binary_search(data_.store->removed_members(), request.member_id()));
   if (raftpb::PeerHello hello; !request.hello().empty() && hello.ParseFromString(request.hello())) {
@@ -150,6 +158,8 @@ absl::Duration Lookout::Step() {
       std::ranges::count_if(data_.store->members(), [](const auto& each) { return !each.name.empty(); });
   const std::tuple milestone(has_caught_up, rollback_index, started);
   looked_at_ = absl::ToUnixMicros(absl::Now());
+  NoteMembers();
+  asks_to_leave_ = parts_.repairer->awaits_turn() && !stands_back_;
   RefusedId();  // The record ends even if nobody reads the metric while the member is back.
   if (std::exchange(noted_milestone_, milestone) != milestone || now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
@@ -192,18 +202,22 @@ absl::Duration Lookout::Step() {
     return Job::kUntilWoken;
   }
   if (situation.waited >= kPatienceTimeouts && RefusesLeader(fellows)) return Job::kUntilWoken;
+  if (TakesTurn(situation.own, survey)) return Job::kUntilWoken;
   inquiry_.Advise(situation, survey);
   return kLookoutPoll;
 }
 
 absl::Duration Lookout::SurveyInterval() const {
+  if (parts_.repairer->awaits_turn()) return absl::ZeroDuration();
   if (has_refused_ || rivalled_since_ != absl::InfiniteFuture() || parts_.repairer->NeedsDonor())
     return 2 * kLookoutPoll;
   const raft::Membership membership = parts_.member->node->status().core.membership;
   if (std::ranges::any_of(membership.voters, [this](raft::MemberId id) { return !IsConnected(id.value()); }))
     return kSurveyIntervalForRivals;
-  // With --join, the volume of a member that leads alone may be that of another cluster.
-  return !config_.join.empty() && parts_.network->connected() == 0 ? kSurveyIntervalAlone : absl::InfiniteDuration();
+  // With --join, the volume of a member that leads alone may be that of another cluster. After a recovery, the members
+  // that were given up may serve on, and do not call one that they have removed.
+  return (!config_.join.empty() || data_.is_forced) && parts_.network->connected() == 0 ? kSurveyIntervalAlone
+                                                                                        : absl::InfiniteDuration();
 }
 
 bool Lookout::IsConnected(uint64_t member_id) const {
@@ -213,6 +227,33 @@ bool Lookout::IsConnected(uint64_t member_id) const {
 
 uint64_t Lookout::RefusedId() const {
   return refused_.Current(data_.store->members(), std::bind_front(&Lookout::IsConnected, this), Clock::Real().Now());
+}
+
+bool Lookout::CouldFoundAlone() const {
+  if (config_.drill || config_.initial_cluster_state == InitialClusterState::kExisting) return false;
+  if (config_.join.empty()) return config_.initial_cluster.size() == 1 && data_.store->members().size() > 1;
+  const joining::Layout layout = LayoutOf(*data_.store);
+  return config_.join.size() == 1 && layout.size() > 1 &&
+         ProfileOf(layout, data_.identity.member_id).declared_size() == 1;
+}
+
+// A write that fails is repeated at the next call.
+void Lookout::NoteMembers() {
+  joining::Standing own;
+  DescribeState(FactsOf(*data_.store), &own);
+  data_.join_file->Update([&own](joining::Record& record) { NoteKnownUrls(own, &record); }).IgnoreError();
+  if (!CouldFoundAlone() || std::exchange(has_warned_of_flags_, true)) return;
+  KEEL_LOG_WARN(
+      "the flags of this member describe a cluster of one, which it would found again on a new host while the others "
+      "are down; add --initial-cluster-state=existing");
+}
+
+bool Lookout::TakesTurn(joining::Standing own, const Survey& survey) {
+  own.set_asks_to_leave(asks_to_leave_);
+  const Turn turn = parts_.repairer->awaits_turn() ? NextTurn(own, survey) : Turn::kAsk;
+  stands_back_ = turn == Turn::kStandBack;
+  if (turn == Turn::kLeave) parts_.repairer->Restart();
+  return turn == Turn::kLeave;
 }
 
 // An observer does not learn which process leads a term, so only the count of starts may show it a fork.

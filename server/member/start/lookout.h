@@ -51,11 +51,16 @@ class Lookout {
   absl::Duration SurveyInterval() const;
   bool IsConnected(uint64_t member_id) const;
   uint64_t RefusedId() const;
+  // Returns true if this member's flags would let it found a second cluster alone, should it lose its directory.
+  bool CouldFoundAlone() const;
+  void NoteMembers();
   void NoteLeader(bool is_there);
   // Returns true if the leader is an older copy. The member then restarts.
   bool RefusesLeader(const Fellows& fellows) const;
   void LearnAddresses(const Fellows& fellows) const;
   void CarryOut(const Decision& decision) const;
+  // Returns true if it is this member's turn to leave for a repair. It then restarts.
+  bool TakesTurn(joining::Standing own, const Survey& survey);
 
   const Config& config_;
   const Bootstrapped& data_;
@@ -72,12 +77,15 @@ class Lookout {
   std::atomic<uint64_t> serves_after_{raft::kIndexMax};  // That time holds for the rollback with this index.
   mutable std::atomic<bool> has_refused_{false};         // This member has refused a caller since its last survey.
   mutable RefusedMember refused_;
+  std::atomic<bool> asks_to_leave_{false};  // Only the job sets it.
 
   // Only the job uses these.
   absl::Time led_at_;                                   // When the member last had a leader, or started.
   std::tuple<bool, uint64_t, size_t> noted_milestone_;  // Catching up, a rollback and a new member are noted at once.
   absl::Time noted_at_;
   bool is_in_outage_ = true;  // The current recovery token may have been advised.
+  bool stands_back_ = false;  // As in Turn.
+  bool has_warned_of_flags_ = false;
   absl::Time surveyed_at_ = absl::InfinitePast();
   absl::Time rivalled_since_ = absl::InfiniteFuture();
   Job job_{"lookout", [this] { return Step(); }};

@@ -116,7 +116,8 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     if (!member_.rollback->is_due() && member_.node->leader() != raft::kNobody)
       caller_.deadline = std::min(caller_.client_deadline, due + member_.limits.request_timeout);
     const bool must_answer = (caller_.port_user != nullptr && needs_.kind == Needs::Kind::kRead) ||
-                             (!caller_.waits_for_grace && !member_.rollback->is_due()) || member_.rollback->lacks_log();
+                             (!caller_.waits_for_grace && !member_.rollback->is_due()) ||
+                             member_.rollback->lacks_files();
     if (must_answer || caller_.is_cancelled() || due + kGatePoll >= caller_.deadline) return Refuse(closed);
     if (caller_.timeline != nullptr) caller_.timeline->was_delayed = true;
     parts_.refusals->Add(due, caller_.request_bytes, std::move(closed),

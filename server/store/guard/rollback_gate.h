@@ -18,9 +18,11 @@ class RollbackGate {
   // While a rollback is due, clients must neither see nor use the revisions and leases that it is going to end.
   void set_is_due(bool is_due) { is_due_ = is_due; }
   bool is_due() const { return is_due_; }
-  // A member whose log is gone takes no writes, because it cannot tell whether the others still store them.
-  void set_lacks_log(bool lacks_log) { lacks_log_ = lacks_log; }
-  bool lacks_log() const { return lacks_log_; }
+  // A member whose log is gone takes no writes, because it cannot tell whether the others still store them. Neither
+  // does one whose state is gone, because the next flush would end the process, which may have the last copy of the
+  // keys.
+  void set_lacks_files(bool lacks_files) { lacks_files_ = lacks_files; }
+  bool lacks_files() const { return lacks_files_; }
 
   // Returns whether a past rollback can hold the request back, so that only a member that has caught up can check it.
   static bool ConcernsLock(const Needs& needs);
@@ -32,7 +34,7 @@ class RollbackGate {
 
   const IsLockKey is_lock_key_;
   std::atomic<bool> is_due_ = false;
-  std::atomic<bool> lacks_log_ = false;
+  std::atomic<bool> lacks_files_ = false;
 };
 
 }  // namespace keel::server

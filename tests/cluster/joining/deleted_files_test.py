@@ -53,12 +53,21 @@ class DeletedFilesTest(OutageCase):
         for member in members:
             self.assertNotIn("restarting the member", member.log())
             self.assertFalse(os.path.exists(f"{member.name}/state"))
+            self.assertIn("takes no writes", member.call("kv/put", key="aw==")["message"])
         for member in members:
             member.pause()
             os.rename(member.name + ".away", f"{member.name}/state")
         for member in members:
             member.resume()
         self.ready(*members)
+
+    def test_the_advice_restarts_no_member_whose_process_has_the_last_state(self):
+        a, b, c = self.launch(*self.static(3))
+        self.put(a)
+        kill(b, c)
+        shutil.rmtree(f"{a.name}/state")
+        self.assertNotIn("--recover", self.advice(f"copy the keys out of {a.name} .*", a)[0])
+        self.assertIn("kept", a.do("get", "kept", "--consistency=s"))
 
     def test_a_single_member_keeps_the_writes_of_a_deleted_log(self):
         (a,) = self.launch(*self.static(1))
@@ -67,6 +76,25 @@ class DeletedFilesTest(OutageCase):
         a.set(self.advice(r"--accept-data-loss=\S+", a)[0])
         kill(a)
         self.assertTrue(self.has(*self.launch(a)))
+
+    def test_no_write_is_acknowledged_into_logs_that_are_deleted_replaced_or_cut(self):
+        def replace(member):
+            for segment in glob.glob(f"{member.name}/log/*.log"):
+                os.replace(shutil.copy(segment, "copy"), segment)
+
+        def cut(member):
+            for segment in glob.glob(f"{member.name}/log/*.log"):
+                os.truncate(segment, 0)
+
+        for size, accident in (1, replace), (1, cut), (3, lambda member: delete(member, "log/*.log")):
+            a, *_ = members = self.launch(*self.static(size))
+            self.put(a)
+            for member in members:
+                accident(member)
+            self.assertRegex(str(a.call("kv/put", key="aw==")), "request timed out|takes no writes")
+            if size == 3:
+                self.assertRegex(a.ctl("user", "add", "ann:pw").text, "request timed out")
+            kill(*members)
 
     def test_a_single_member_serves_a_state_that_is_gone_and_needs_no_command_if_it_returns(self):
         (a,) = self.launch(*self.static(1))

@@ -1,6 +1,7 @@
 """Members that have lost their place or their directory mislead no recovery, and are not passed over (docs/outage.md)."""
 
 import glob
+import re
 import shutil
 
 from harness import Server, introduce
@@ -30,12 +31,69 @@ class FormerMembersTest(OutageCase):
         (drill,) = self.launch(Server(self, "--drill", "--data-dir=former"))
         self.assertTrue(self.has(drill))
 
-    def test_doctor_passes_over_a_replaced_member_that_does_not_know_it(self):
+    def test_a_removed_member_without_join_stays_up_to_be_weighed(self):
+        a, b, c = members = self.launch(*self.static(3))
+        kill(c)
+        self.wait(lambda: a.ctl("member", "remove", c.name).returncode == 0)
+        self.put(a)
+        self.wait(lambda: a.ctl("member", "remove", b.name).returncode == 0)
+        b.process.wait(60)
+        lose(a)
+        c.launch()
+        self.advice("the quorum is lost", c)
+        b.launch()
+        self.advice(f"--drill of the data directory of {b.name}", *members)
+
+    def test_a_recovery_from_a_replaced_member_yields_to_the_cluster_that_was_only_cut_off(self):
+        c, d, *others = self.replace_unseen(lose_others=False)
+        for member in d, *others:
+            member.pause()
+        c.launch()
+        c.set(self.advice(r"--recover=\S+", c)[0])
+        kill(c)
+        self.put(*self.launch(c), "other side")
+        for member in d, *others:
+            member.resume()
+        c.process.wait(120)
+        self.assertIn("two majorities serve this cluster", c.log())
+        self.assertTrue(self.has(d))
+
+    def replace_unseen(self, lose_others=True):
+        """Returns a member that was replaced while it was down, its successor, and any others that still run."""
         (a, b, c), d = self.launch(*self.static(3)), Server(self, *QUICK)
         kill(c)
         self.wait(lambda: a.ctl("member", "replace", c.name, d.peer_url, f"--name={d.name}").returncode == 0)
         self.put(*self.launch(add((a, b), d)))
+        if not lose_others:
+            return c, d, a, b
         kill(a, b)
+        return c, d
+
+    def test_a_member_that_was_replaced_while_it_was_down_is_told_in_an_outage(self):
+        c, d = self.replace_unseen()
+        kill(d)
+        c.launch()
+        token = self.advice(r"--recover=\S+", c)[0]
+        kill(c)
+        d.launch()
+        self.advice(f"restart {d.name} with --recover=", d)
+        c.set(token, "--election-timeout=2000")
+        c.launch()
+        c.process.wait(60)
+        self.assertIn("removed", c.log()[c.log_start:])
+
+    def test_an_outage_leaves_a_cluster_at_a_former_address_in_peace(self):
+        c, d = self.replace_unseen()
+        kill(d)
+        c.set("--force-new-cluster")
+        self.launch(c)
+        d.launch()
+        self.assertNotIn(c.name, self.advice(f"the quorum is lost.*\n.*restart {d.name} with --recover=", d)[0])
+        self.put(c)
+
+    def test_doctor_passes_over_a_replaced_member_that_nobody_finds(self):
+        c, d = self.replace_unseen()
+        c.set(f"--listen-peer-urls=http://127.0.0.1:{self.port()}")
         c.launch()
         self.advice("any members that they have added", c)
         self.advice(f"(?s){c.name} has been removed and does not know it.*restart {d.name} with --recover=", c, d)
@@ -61,6 +119,7 @@ class FormerMembersTest(OutageCase):
             cluster += self.launch(add(cluster, member))
         self.put(a)
         self.assertTrue(self.has(b) and self.has(c))
+        self.assertEqual(re.findall(r"(\S+) \S+ has the flags of a cluster of one", a.ctl("doctor").text), [a.name])
         kill(*cluster)
         a.set("--data-dir=new host")
         self.put(*self.launch(a), "other side")

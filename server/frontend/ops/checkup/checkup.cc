@@ -142,8 +142,9 @@ class Examination {
                 : "follow the finding on recovery (docs/outage.md)");
       } else if (page.Sum("keel_member_damaged") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
-            "it repairs itself once the other members form a quorum; if no other one has a sound state, copy the keys "
-            "out with `keelctl get` while it runs, or restore (docs/outage.md)");
+            "it repairs itself once the other members form a quorum, and takes no writes while files are missing. If all "
+            "members stay like this, put the files back, or else copy the keys out with `keelctl get` before you stop "
+            "any; then restart them, and ask again (docs/outage.md)");
       } else if (set_aside > 0 || (repaired > absl::UnixEpoch() && facts_.now - repaired < absl::Hours(1))) {
         Say(Severity::kWarning, "damage",
             absl::StrCat(Named(member), " has recovered from damage, and keeps ", HumanSize(set_aside), " set aside"),

@@ -203,6 +203,14 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
          "holder runs, a restart of one member with --lock-grace=0s ends it; remove that flag afterwards"});
   }
   for (const MemberFacts& member : facts.members) {
+    if (!member.metrics.ok() || member.metrics->Sum("keel_member_could_found_alone") == 0) continue;
+    // Every cluster that has grown from one member begins like this, so it must not fail a script.
+    findings.push_back({Severity::kOk, "flags",
+                        absl::StrCat(Named(member),
+                                     " has the flags of a cluster of one, which it would found again on a new "
+                                     "host while the others are down; add --initial-cluster-state=existing")});
+  }
+  for (const MemberFacts& member : facts.members) {
     const std::string reason = InfoOf(member, "keel_gone_back_info")["reason"];
     if (reason.empty()) continue;
     findings.push_back({Severity::kWarning, "gone back", reason,

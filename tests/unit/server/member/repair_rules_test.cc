@@ -1,7 +1,6 @@
 #include "server/member/repair/repair_rules.h"
 
 #include <gtest/gtest.h>
-#include <string>
 
 namespace keel::server {
 namespace {
@@ -22,7 +21,7 @@ class RepairRulesTest : public testing::Test {
 };
 
 TEST_F(RepairRulesTest, AFollowerKeepsItsDataWhileTheClusterNeedsIt) {
-  EXPECT_EQ(Step(), RepairStep::kRestart);
+  EXPECT_EQ(Step(), RepairStep::kTakeTurn);
   away_ = raft::MemberId(3);
   EXPECT_EQ(Step(), RepairStep::kWait);
   away_ = raft::kNobody;
@@ -38,23 +37,9 @@ TEST_F(RepairRulesTest, AMemberLeavesOnlyIfItCanComeBack) {
   needs_ = {.lacks_donor = true};
   EXPECT_EQ(Step(), RepairStep::kWait);
   needs_ = {.needs_quorum = true};
-  EXPECT_EQ(Step(), RepairStep::kRestart);
+  EXPECT_EQ(Step(), RepairStep::kTakeTurn);
   status_.membership.voters.pop_back();
   EXPECT_EQ(Step(), RepairStep::kWait);
-}
-
-TEST_F(RepairRulesTest, VotersTakeTurnsWithAPauseBetweenThem) {
-  std::string turns;
-  for (int64_t quarter = 0; quarter < 14; ++quarter) {
-    for (const uint64_t id : {1, 2, 3}) {
-      status_.id = raft::MemberId(id);
-      if (MayLeaveAt(status_, absl::FromUnixMillis(250 * quarter))) turns += std::to_string(id);
-    }
-    turns += ".";
-  }
-  EXPECT_EQ(turns, "1.1...2.2...3.3...1.1.");
-  status_.id = raft::MemberId(4);
-  EXPECT_TRUE(MayLeaveAt(status_, absl::FromUnixMillis(500)));
 }
 
 TEST_F(RepairRulesTest, ALeaderThatMustStayHandsOverOnlyOnce) {
@@ -67,7 +52,7 @@ TEST_F(RepairRulesTest, ALeaderThatMustStayHandsOverOnlyOnce) {
 
 TEST_F(RepairRulesTest, OneOfTwoVotersIsRepairedAndTheOnlyOneHalts) {
   status_.membership.voters.pop_back();
-  EXPECT_EQ(Step(), RepairStep::kRestart);
+  EXPECT_EQ(Step(), RepairStep::kTakeTurn);
   status_.role = raft::Role::kLeader;
   EXPECT_EQ(Step(), RepairStep::kHandOver);
   status_.membership.voters.pop_back();

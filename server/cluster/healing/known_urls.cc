@@ -1,0 +1,42 @@
+#include "server/cluster/healing/known_urls.h"
+
+#include <utility>
+#include "absl/algorithm/container.h"
+
+namespace keel::server {
+namespace {
+
+constexpr int kFormerUrlsMax = 32;
+
+std::set<std::string> ListedUrls(const joining::Standing& member) {
+  std::set<std::string> urls;
+  for (const auto& listed : member.members()) urls.insert(listed.peer_urls().begin(), listed.peer_urls().end());
+  return urls;
+}
+
+}  // namespace
+
+void NoteKnownUrls(const joining::Standing& member, joining::Record* record) {
+  const std::set<std::string> listed = ListedUrls(member);
+  auto& known = *record->mutable_known_urls();
+  const auto add = [&known](const std::string& url) {
+    if (!absl::c_linear_search(known, url)) *known.Add() = url;
+  };
+  absl::c_for_each(member.known_urls(), add);
+  absl::c_for_each(listed, add);
+  while (std::cmp_greater(known.size(), listed.size() + kFormerUrlsMax))
+    known.erase(absl::c_find_if(known, [&listed](const std::string& url) { return !listed.contains(url); }));
+}
+
+std::set<std::string> FormerUrls(const joining::Standing& own) {
+  std::set<std::string> urls(own.known_urls().begin(), own.known_urls().end());
+  for (const std::string& url : ListedUrls(own)) urls.erase(url);
+  return urls;
+}
+
+bool IsStraggler(const joining::Standing& own, const joining::Standing& process) {
+  return process.cluster_id() == own.cluster_id() && process.founding_id() == own.founding_id() &&
+         !process.has_leader();
+}
+
+}  // namespace keel::server
