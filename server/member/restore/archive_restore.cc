@@ -121,7 +121,8 @@ absl::StatusOr<archive::ToRevision> FindDelete(const ToBeforeDelete& target, arc
       "the archive has no delete of ", target.is_prefix ? "a key with the prefix" : "the key", " \"",
       absl::CHexEscape(target.key), "\" in its newest window, which begins with ", archive::MomentText(plan.base.first),
       last.keys > 0 ? "; keys that begin with it were deleted, which --prefix finds"
-                    : "; a delete of the last seconds may not be archived yet"));
+                    : "; a delete of the last seconds may not be archived yet, and one before a gap needs "
+                      "--to-revision or --to-time"));
 }
 
 bool IsEncrypted(const archive::Plan& plan) {
@@ -148,14 +149,14 @@ absl::StatusOr<RestoredFromArchive> RestoreFromArchive(const ArchiveRestoreOptio
   KEEL_ASSIGN_OR_RETURN(archive::Plan plan, planner.PlanFor(FirstTarget(options)));
   if (options.on_planned) KEEL_RETURN_IF_ERROR(options.on_planned(plan));
   RestoredFromArchive restored{.warning = plan.warning};
-  uint64_t end = plan.last_index;
+  archive::Position end = (plan.pieces.empty() ? plan.base : plan.pieces.back()).last.position;
   RestoreOptions member = options.member;
   // The logs may bridge a gap, and end before the archive does.
   member.after_logs = [&](storage::StateStore* store) -> absl::Status {
     KEEL_ASSIGN_OR_RETURN(const archive::Plan rest, planner.PlanFor(archive::OnwardFrom{store->applied().index}));
     KEEL_ASSIGN_OR_RETURN(const std::optional<Replayed> replayed, ReplayOnward(rest, {.archive_dir = from}, store));
     if (replayed.has_value()) restored.reached = replayed->reached;
-    end = store->applied().index;
+    end = {.index = store->applied().index, .term = store->applied().term};
     plan.pieces.insert(plan.pieces.end(), rest.pieces.begin(), rest.pieces.end());
     return absl::OkStatus();
   };

@@ -121,7 +121,37 @@ std::optional<History> TakeAbandonedBranch(History* history) {
   return branch;
 }
 
+// A recovery removes the other members, and any accepted loss skips revisions.
+bool MayLeaveBehind(const FileHeader& piece, const FileHeader& other) {
+  constexpr int64_t kSkippedRevisionsMin = 1'000'000;
+  const Position& first = piece.first.position;
+  const Position& last = piece.last.position;
+  const Position& end = other.last.position;
+  if (end.index <= first.index || end.index > last.index || end.term >= last.term) return false;
+  return std::ranges::count(piece.origin.member_directories, other.origin.directory_id) == 0 ||
+         last.revision - std::max(first.revision, end.revision) >= kSkippedRevisionsMin;
+}
+
 }  // namespace
+
+void DropFilesAtForks(History* history) {
+  const FileList pieces = UsableFiles(*history, FileKind::kPiece);
+  std::vector<FileHeader> turns;  // The term changes within these pieces.
+  std::set<uint64_t> ends;
+  for (const ArchiveFile* const piece : pieces) {
+    if (piece->header.first.position.term != piece->header.last.position.term) turns.push_back(piece->header);
+    ends.insert(piece->name.last_index);
+  }
+  std::erase_if(history->files, [&](const ArchiveFile& file) {
+    return file.is_usable() && std::ranges::any_of(turns, [&](const FileHeader& turn) {
+             // A member that has begun to archive just then lacks the entries before, and has a base instead.
+             const uint64_t begin = turn.first.position.index;
+             const bool is_needed = file.header.first.position.index < begin && !ends.contains(begin);
+             return turn.origin.directory_id != file.name.directory_id && !is_needed &&
+                    MayLeaveBehind(turn, file.header);
+           });
+  });
+}
 
 void SeparateBranches(Catalog* catalog) {
   std::vector<History>& histories = catalog->histories;

@@ -10,4 +10,8 @@ namespace keel::server::archive {
 // retention must not prune them one by one. It judges by the headers, and does no I/O.
 void SeparateBranches(Catalog* catalog);
 
+// A fork lies somewhere within the piece in which a member has gone on. Other members' files that end within that piece
+// may be of either branch, and their headers cannot show which. This takes them out, since that piece has their range.
+void DropFilesAtForks(History* history);
+
 }  // namespace keel::server::archive

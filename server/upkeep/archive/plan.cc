@@ -229,7 +229,8 @@ class Router {
         absl::StrCat(what, " cannot be restored: the archive has a gap after ", MomentText(last),
                      is_closed ? absl::StrCat(" until ", MomentText(coverage_.windows[window + 1].from)) : "",
                      DamageAfter(last.position.index),
-                     "; a member's log may cover it (`keelctl restore --with-log`); otherwise --to-revision ",
+                     "; a member's log may cover it (`keelctl restore --with-log`), in a restore to the end; otherwise "
+                     "--to-revision ",
                      last.position.revision, " restores what is before the gap"));
   }
 
@@ -269,8 +270,12 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
   SeparateBranches(&catalog);
   KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection));
   Planner planner(dir, std::move(history));
-  planner.furthest_ = planner.history_.files.back();
+  const auto rank = [](const ArchiveFile& file) {
+    return std::pair(file.header.last.position.term, file.name.last_index);
+  };
+  planner.furthest_ = {std::ranges::max(planner.history_.files, {}, rank), planner.history_.files.back()};
   if (!selection.member.empty()) KEEL_RETURN_IF_ERROR(KeepMember(selection.member, &planner.history_));
+  DropFilesAtForks(&planner.history_);
   if (selection.tries_members) KEEL_RETURN_IF_ERROR(planner.TryMembers());
   return planner;
 }
@@ -300,7 +305,7 @@ absl::StatusOr<Plan> Planner::PlanFor(const Target& target) {
     if (!rest.ok()) return refusal_;
     const Moment& end = (rest->pieces.empty() ? rest->base : rest->pieces.back()).last;
     return absl::PermissionDeniedError(
-        absl::StrCat(refusal_.message(), ". The other files reach ", MomentText(end),
+        absl::StrCat(refusal_.message(), ". If that cannot be mended, the other files reach ", MomentText(end),
                      "; a member's log may have the rest (`keelctl restore --with-log`), and --to-revision ",
                      end.position.revision, " gives it up"));
   }
@@ -323,12 +328,15 @@ absl::StatusOr<Plan> Planner::PlanFor(const Target& target) {
   return plan;
 }
 
-std::string Planner::LeftOutAfter(uint64_t index) const {
-  if (furthest_.name.last_index <= index) return "";
-  const std::string& member = furthest_.header.origin.member_name;
-  return absl::StrCat("the writes after entry ", index, " are left out, although files",
-                      member.empty() ? "" : " of the member " + member, " reach entry ", furthest_.name.last_index,
-                      "; `keelctl archive status` shows gaps and damage");
+std::string Planner::LeftOutAfter(const Position& end) const {
+  // A log may end in entries of an earlier term, which the cluster has replaced.
+  const auto later = std::ranges::find_if(furthest_, [&end](const ArchiveFile& file) {
+    return file.name.last_index > end.index || file.header.last.position.term > end.term;
+  });
+  if (later == furthest_.end()) return "";
+  const std::string& member = later->header.origin.member_name;
+  return absl::StrCat("later writes are left out, although files", member.empty() ? "" : " of the member " + member,
+                      " reach entry ", later->name.last_index, "; `keelctl archive status` shows gaps and damage");
 }
 
 absl::StatusOr<Plan> Planner::FindPlan(const Target& target) {

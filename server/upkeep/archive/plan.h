@@ -69,8 +69,8 @@ class Planner {
   absl::StatusOr<Plan> PlanFor(const Target& target);
 
   // Says which later entries the archive has, also of other members than the selected one. Returns an empty string if a
-  // restore through the entry `index` leaves nothing out.
-  std::string LeftOutAfter(uint64_t index) const;
+  // restore up to `end` leaves nothing out.
+  std::string LeftOutAfter(const Position& end) const;
 
   const std::string& dir() const { return dir_.name(); }
 
@@ -85,7 +85,8 @@ class Planner {
 
   Location dir_;
   History history_;
-  ArchiveFile furthest_;                         // It may be of a member that the selection leaves out.
+  // These files have the highest index, and the highest term. The selection may leave their members out.
+  std::vector<ArchiveFile> furthest_;
   std::map<uint64_t, std::string> passed_over_;  // The names of the members that no identity fits, by directory id.
   absl::Status refusal_;                         // The first error of that kind.
 };

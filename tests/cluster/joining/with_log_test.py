@@ -274,6 +274,25 @@ class WithLogTest(OutageCase):
         text = restore(*self.static(1), "restore", "--from=archive", log="lagging")
         self.assertRegex(text, "(?s)the newest file of a member.*are left out.*restored 5 keys")
 
+    def test_a_restore_after_a_recovery_takes_no_piece_of_the_members_that_were_given_up(self):
+        a, b, c = self.launch(*self.static(3, "--archive-dir=archive", "--archive-interval=100ms"))
+        self.archive_keys(a, [0])
+        a.stop()
+        self.archive_keys(b, ["lost"])
+        b.stop()
+        c.stop()
+        before = set(glob.glob("archive/*"))
+        a.set("--force-new-cluster", "--archive-interval=1h")
+        self.launch(a)
+        for number in range(1, 9):
+            self.put(a, f"key{number}")
+        a.stop()
+        for piece in set(glob.glob("archive/*.piece")) - before:
+            pathlib.Path(piece).write_bytes(pathlib.Path(piece).read_bytes()[:-1] + b"!")
+        self.assertIn("--to-revision 2 restores", restore(*self.static(1), "restore", "--from=archive", log=""))
+        self.assertIn("restored 9 keys", restore(*self.static(1), "restore", "--from=archive", log=a.name))
+        self.assertIn("later writes are left out", restore(*self.static(1), "restore", "--from=archive", log=b.name))
+
     def test_restore_from_takes_no_older_cluster_for_one_whose_files_are_unreadable(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
         self.archive_keys(a, [0])
