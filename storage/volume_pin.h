@@ -21,6 +21,7 @@ class VolumePin {
 
   // Returns kUnavailable if `path` is in a pinned data directory of which a part has been exchanged. Call it before a
   // file is changed by name. A part that is merely gone passes, because the member may hold the last copy of its data.
+  // A file of the state does not depend on the log's directory.
   static absl::Status Check(const std::string& path);
   // Opens a file to overwrite it in place, unless Check() fails.
   static absl::StatusOr<std::unique_ptr<DiskFile>> OpenOrCreate(const std::string& path);

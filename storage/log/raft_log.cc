@@ -156,11 +156,11 @@ class RaftLogImpl final : public RaftLog {
   bool KeepsAppends() const override {
     const auto newest = [this] {
       std::lock_guard<std::mutex> lock(mu_);
-      return segments_.all().back();
+      return std::pair(segments_.all().back(), segments_.all().back()->capacity);
     };
-    const std::shared_ptr<const Segment> segment = newest();
+    const auto [segment, capacity] = newest();
     // A segment that has got a successor in the meantime may have been recycled.
-    return !segment->file->IsGoneFrom(segment->path, segment->capacity) || newest() != segment;
+    return !segment->file->IsGoneFrom(segment->path, capacity) || newest().first != segment;
   }
 
   absl::Status CheckFilesExist() const override {
@@ -253,7 +253,8 @@ class RaftLogImpl final : public RaftLog {
       return absl::InvalidArgumentError(absl::StrCat("an append of ", bytes, " bytes is too large for the log"));
     }
     if (!active().ends_in_filler || active().end + bytes + kSegmentEndBytes > active().capacity) {
-      KEEL_RETURN_IF_ERROR(AddSegment(last, /*resets=*/false, active().chain, bytes));
+      const absl::Status added = AddSegment(last, /*resets=*/false, active().chain, bytes);
+      KEEL_RETURN_IF_ERROR(absl::IsNotFound(added) && !KeepsAppends() ? Grow(bytes, added) : added);
     }
     if (batch.hard_state) {
       hard_state_ = *batch.hard_state;
@@ -281,6 +282,19 @@ class RaftLogImpl final : public RaftLog {
     if (segment.end > segment.capacity / 2) spares_.Prepare();
     if (buffer_.capacity() > kBufferBytesKept) std::string().swap(buffer_);
     return WriteVoteFile();
+  }
+
+  // Makes room for `bytes` in a segment whose directory is gone, or returns `failure`. The member must not end then,
+  // because only its process may still have the recent writes. An encrypted segment loses the copy of its key.
+  absl::Status Grow(uint64_t bytes, const absl::Status& failure) {
+    Segment& segment = active();
+    const uint64_t capacity = segment.capacity + bytes + options_.hasty_segment_bytes + kKeyCopyRoomBytes;
+    if (!segment.ends_in_filler || capacity > kSegmentBytesMax) return failure;
+    const uint64_t offset = segment.file->content_offset();
+    KEEL_RETURN_IF_ERROR(SparePool::WriteFiller(segment.file->stored(), offset + segment.capacity, offset + capacity));
+    std::lock_guard<std::mutex> lock(mu_);
+    segment.capacity = capacity;
+    return absl::OkStatus();
   }
 
   // A full disk is no failure yet, if room can be made for the write: then all of it is written again. That is safe
@@ -318,7 +332,8 @@ class RaftLogImpl final : public RaftLog {
     segment->end = begin.size();
     segment->ends_in_filler = true;
 
-    const std::optional<std::string> spare = spares_.Take();
+    std::optional<std::string> spare = spares_.Take();
+    while (spare && absl::IsNotFound(disk_.Open(*spare).status())) spare = spares_.Take();  // Somebody has tidied up.
     const std::string made_of = spare.value_or(absl::StrCat(options_.dir, "/", kHastyName));
     KEEL_ASSIGN_OR_RETURN(
         std::unique_ptr<DiskFile> opened,

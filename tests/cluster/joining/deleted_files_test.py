@@ -5,9 +5,9 @@ import os
 import shutil
 import time
 
-from harness import must
+from harness import b64, must, run
 from members import listed
-from outage_test import QUICK, OutageCase, kill
+from outage_test import QUICK, OutageCase, kill, set_aside
 
 
 def delete(member, pattern):
@@ -68,6 +68,34 @@ class DeletedFilesTest(OutageCase):
         shutil.rmtree(f"{a.name}/state")
         self.assertNotIn("--recover", self.advice(f"copy the keys out of {a.name} .*", a)[0])
         self.assertIn("kept", a.do("get", "kept", "--consistency=s"))
+
+    def test_a_member_outlasts_the_end_of_a_deleted_segment(self):
+        must("openssl", "rand", "-out", "key", "32")
+        for flags in (), ("--encryption-key-file=key",):
+            a, b, c = self.launch(*self.static(3, *flags))
+            kill(c)
+            self.put(b)
+            os.rename(f"{a.name}/log", "away")
+            for number in range(6):  # The first segment has 4 MiB.
+                self.wait(lambda number=number, b=b: "header" in b.call("kv/put", key=b64(str(number)), value=b64("x" * 1000000)))
+            os.rename("away", f"{a.name}/log")
+            self.put(a, "later")
+            kill(a, b)
+            self.launch(a, c)
+            self.assertTrue(self.has(c, "5") and self.has(c, "later"))
+            self.assertEqual(set_aside(), [])
+            kill(a, c)
+
+    def test_the_state_keeps_the_writes_of_a_log_that_an_older_copy_replaces(self):
+        for accident in "cp -a old/. {0}", "mv {0} gone && mv old {0}":
+            (a,) = self.launch(*self.static(1))
+            shutil.copytree(f"{a.name}/log", "old", dirs_exist_ok=True)
+            self.put(a)
+            a.pause()
+            must("sh", "-c", accident.format(a.name + "/log"))
+            a.resume()
+            self.wait(lambda a=a: run("grep", "-rqF", "kept", f"{a.name}/state").returncode == 0)
+            kill(a)
 
     def test_a_single_member_keeps_the_writes_of_a_deleted_log(self):
         (a,) = self.launch(*self.static(1))

@@ -263,6 +263,26 @@ TEST_F(RaftLogTest, AnEntryLargerThanASegmentIsStored) {
   EXPECT_EQ(All(*Open()), expected);
 }
 
+TEST_F(RaftLogTest, AppendsOutlastAMissingDirectoryAndAreThereOnceItIsBack) {
+  RaftLogOptions options = Options();
+  options.disk = nullptr;
+  options.spare_segments = 1;
+  options.spare_work = SpareWork::kByCaller;
+  auto log = Open(options);
+  const std::vector<Entry> expected = MakeEntries(1, 1, 12, 10 << 10);
+  for (size_t i = 0; i < expected.size(); ++i) {
+    if (i == 2) {
+      ASSERT_EQ(fs::remove_all(dir_ / "log/spare-1") + fs::remove_all(dir_ / "log/spare-2"), 1U);
+    }
+    if (i == 4) fs::rename(dir_ / "log", dir_ / "away");
+    if (i == 9) fs::rename(dir_ / "away", dir_ / "log");
+    ASSERT_TRUE(log->Append({.entries = {expected[i]}}).ok()) << i;
+    EXPECT_EQ(log->KeepsAppends(), i < 4 || i >= 9) << i;
+  }
+  log.reset();
+  EXPECT_EQ(All(*Open(options)), expected);
+}
+
 TEST_F(RaftLogTest, PrefixTruncationFreesWholeSegmentsAndStartsAfterThem) {
   auto log = Open();
   ASSERT_TRUE(log->Append({.hard_state = HardState{.term = Term(4), .vote = MemberId(2)}}).ok());
