@@ -35,6 +35,14 @@ bool Lists(const Standing& lister, const Standing& member) {
   return std::ranges::count(lister.members(), member.member_id(), &Standing::Member::id) > 0;
 }
 
+// The state of a member that has crashed may still list one that its log has removed.
+bool CountsOn(const Standing& lister, const Standing& process) {
+  const auto is_voter = [&lister](uint64_t id) { return absl::c_linear_search(lister.voters(), id); };
+  return is_voter(process.member_id()) || absl::c_any_of(lister.members(), [&](const Standing::Member& listed) {
+           return is_voter(listed.id()) && IsAt(listed, process);
+         });
+}
+
 // The rules in the order of the table in README.md. Each returns nullopt if it does not apply.
 class StartRules {
  public:
@@ -364,8 +372,11 @@ class StartRules {
   }
   Verdict YieldToOtherFounding() const {
     if (!flags_.joins) {
-      const Standing* const fork = FindAnswer(
-          [this](const Standing& other) { return !other.caller_is_forked().empty() && !HasFoundedAgain(other, own_); });
+      // The flags may still name a retired address, at which the same flags have founded another cluster since.
+      const Standing* const fork = FindAnswer([this](const Standing& other) {
+        const bool competes = !HasState(own_) || CountsOn(own_, other) || CountsOn(other, own_);
+        return !other.caller_is_forked().empty() && !HasFoundedAgain(other, own_) && (competes || Replaces(other));
+      });
       if (fork != nullptr) return AsYielded({kRefuse, fork->caller_is_forked()}, *fork);
       const Standing* const forced = FindAnswer([this](const Standing& other) {
         return other.caller_is_removed() && (other.has_leader() || Replaces(other));

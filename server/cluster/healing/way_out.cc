@@ -345,7 +345,9 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
     way.advice = absl::StrCat(
         HowToSettle(*unsettled),
         ", which loses nothing. If that is impossible, stop that member; the next step then passes over the writes "
-        "that only it holds, unless you restore with its log (--with-log)");
+        "that only it holds, unless you restore with its log (--with-log)",
+        fellows.Newest(HasToken) == nullptr ? ". If no other member is left, its log says how to go on with older files"
+                                            : "");
   } else {
     WeighLosses(fellows, survey, token_file, &way);
     if (!way.former_member.empty()) {

@@ -111,6 +111,17 @@ class FormerMembersTest(OutageCase):
         self.assertTrue(self.has(winner))
         self.assertEqual(list(listed(winner)), [winner.name])
 
+    def test_a_new_cluster_at_a_retired_address_stops_no_member_whose_flags_still_name_it(self):
+        (a,), b = self.launch(*self.static(1)), Server(self, *QUICK)
+        a.do("member", "add", b.name, f"--peer-urls={b.peer_url}")
+        self.put(*self.launch(add([a], b)))
+        self.wait(lambda: b.ctl("member", "remove", a.name).returncode == 0)
+        a.process.wait(60)
+        kill(b)
+        a.set("--data-dir=new host")
+        self.launch(a)
+        self.assertTrue(b.start() and self.has(b), b.log())
+
     def test_an_emptied_founder_on_a_new_host_yields_to_the_majority_with_the_data(self):
         a, b, c = (introduce([Server(self, *QUICK)])[0] for _ in range(3))
         cluster = list(self.launch(a))

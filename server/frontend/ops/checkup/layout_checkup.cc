@@ -225,7 +225,8 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
                                      " was refused, because its data is from another founding, restore or recovery; it "
                                      "may hold writes that this cluster lacks"),
                         "keep its data directory until you have chosen a side; --drill serves a copy. To keep this "
-                        "cluster, replace that member, or add it anew; to keep its data, stop the others, start it and "
+                        "cluster, stop that member, and replace it if it is still listed; to keep its data, stop the "
+                        "others, start it and "
                         "ask again (docs/outage.md, \"Two sides\")"});
   }
   for (const MemberFacts& member : facts.members) {
