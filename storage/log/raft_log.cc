@@ -12,6 +12,7 @@
 #include "base/status_macros.h"
 #include "raft/mutant.h"
 #include "storage/disk.h"
+#include "storage/filler.h"
 #include "storage/log/diagnosis.h"
 #include "storage/log/record.h"
 #include "storage/log/recovery.h"
@@ -37,6 +38,16 @@ absl::Status SetAside(Disk& disk, const std::string& dir, const std::vector<std:
     KEEL_RETURN_IF_ERROR(disk.Rename(path, absl::StrCat(dir, "/", kSetAsidePrefix, path.substr(dir.size() + 1))));
   }
   return disk.SyncDir(dir);
+}
+
+// An older copy of a segment has filler in the place of a later record. Only the header is compared, because a client's
+// value may look like filler.
+absl::Status CheckHasRecordAt(const Segment& segment, uint64_t offset) {
+  std::string header(kRecordHeaderBytes, '\0');
+  KEEL_ASSIGN_OR_RETURN(const size_t got, segment.file->stored()->Read(segment.file->content_offset() + offset,
+                                                                       header.size(), header.data()));
+  if (got == header.size() && !IsAllFiller(header)) return absl::OkStatus();
+  return absl::DataLossError(absl::StrCat(segment.path, " has been cut, or overwritten with an older copy"));
 }
 
 class RaftLogImpl final : public RaftLog {
@@ -166,10 +177,19 @@ class RaftLogImpl final : public RaftLog {
   absl::Status CheckFilesExist() const override {
     if (!KeepsAppends())
       return absl::DataLossError(absl::StrCat("the newest segment in ", options_.dir, " is missing, replaced or cut"));
-    return CheckSegments([this](const Segment& segment, uint64_t) {
+    std::lock_guard<std::mutex> lock(check_mu_);
+    auto newest = checked_;
+    const absl::Status status = CheckSegments([&](const Segment& segment, uint64_t) {
       const absl::Status opened = disk_.Open(segment.path).status();
-      return absl::IsNotFound(opened) ? absl::DataLossError(absl::StrCat(segment.path, " is missing")) : opened;
+      if (absl::IsNotFound(opened)) return absl::DataLossError(absl::StrCat(segment.path, " is missing"));
+      KEEL_RETURN_IF_ERROR(opened);
+      // Appends go on behind the hole that such a copy leaves.
+      if (segment.header.sequence == checked_.first) KEEL_RETURN_IF_ERROR(CheckHasRecordAt(segment, checked_.second));
+      newest = {segment.header.sequence, OffsetOfLastEntry(segment)};
+      return CheckHasRecordAt(segment, newest.second);
     });
+    if (status.ok()) checked_ = newest;
+    return status;
   }
 
   absl::Status damage() const override {
@@ -198,6 +218,12 @@ class RaftLogImpl final : public RaftLog {
       lock.unlock();
       if (!status.ok() && !was_recycled) return status;
     }
+  }
+
+  // Returns zero, where the segment's own header is, if it has no entry.
+  uint64_t OffsetOfLastEntry(const Segment& segment) const {
+    std::lock_guard<std::mutex> lock(mu_);
+    return segment.offsets.empty() ? 0 : segment.OffsetOf(segment.first + (segment.offsets.size() - 1));
   }
 
   // Brings the segments under the current key. An idle log is never truncated, so they would otherwise stay for ever.
@@ -453,6 +479,10 @@ class RaftLogImpl final : public RaftLog {
   mutable std::mutex mu_;
   SegmentList segments_;  // Guarded by mu_.
   mutable absl::Status damage_;  // Guarded by mu_.
+
+  mutable std::mutex check_mu_;
+  // The newest segment's sequence and last entry when CheckFilesExist() last passed. Guarded by check_mu_.
+  mutable std::pair<uint64_t, uint64_t> checked_ = {UINT64_MAX, 0};
 
   static constexpr char kHastyName[] = "filling-segment";
 };

@@ -94,7 +94,8 @@ class RaftLog : public raft::StableStore {
 
   // Reads every record from the device and checks it. kDataLoss: damage. Thread-safe, may overlap everything.
   virtual absl::Status Scrub(const ScrubPace& pace) const = 0;
-  // Returns kDataLoss if a segment is no longer in its place. That does not count as damage(). Thread-safe.
+  // Returns kDataLoss if a segment is no longer in its place, or an older copy has been written over it. That does not
+  // count as damage(). Thread-safe.
   virtual absl::Status CheckFilesExist() const = 0;
   // Returns false if the segment that takes the appends has been deleted, replaced or cut. Such a file still takes
   // writes and syncs, but the next start would not find them. Thread-safe.

@@ -134,9 +134,6 @@ void Repairer::WatchFiles() {
   next_look_ = now + kFilesPoll;
   const absl::Status state = data_.store->CheckFilesExist();
   const absl::Status log = data_.log->CheckFilesExist();
-  // An older copy that is written over the log leaves each file in its place. The log notes a wrong entry as damage.
-  const raft::Index seen = std::exchange(seen_index_, data_.log->last_index());
-  if (log.ok()) data_.log->Read(seen, seen, /*bytes_max=*/0).IgnoreError();
   const bool lacks_state = absl::IsDataLoss(state);
   const bool lacks_log = absl::IsDataLoss(log);
   if (!lacks_state) has_donor_ = false;

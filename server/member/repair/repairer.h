@@ -95,7 +95,6 @@ class Repairer {
   bool has_new_state_;    // The state is new, so an existing CORRUPT alarm is about the old state.
   absl::Status absence_;  // It names the file that the last look has missed.
   bool lacks_log_ = false;
-  raft::Index seen_index_;  // The end of the log at the last look.
   absl::Time next_look_ = absl::InfinitePast();
   bool has_logged_damage_ = false;
   bool has_followed_ = false;  // As in NextRepairStep().

@@ -283,6 +283,21 @@ TEST_F(RaftLogTest, AppendsOutlastAMissingDirectoryAndAreThereOnceItIsBack) {
   EXPECT_EQ(All(*Open(options)), expected);
 }
 
+TEST_F(RaftLogTest, AnOlderCopyOverAnySegmentIsNoticedAlthoughAppendsGoOn) {
+  for (const size_t last : {4, 40}) {
+    fs::remove_all(dir_ / "log");
+    auto log = Open();
+    const std::vector<Entry> entries = MakeEntries(1, 1, last, 1000);
+    ASSERT_TRUE(log->Append({.entries = {entries.front()}}).ok());
+    const std::string older = Slurp(Segments().front());
+    for (size_t i = 1; i + 1 < last; ++i) ASSERT_TRUE(log->Append({.entries = {entries[i]}}).ok());
+    EXPECT_TRUE(log->CheckFilesExist().ok());
+    Spill(Segments().front(), older);
+    ASSERT_TRUE(log->Append({.entries = {entries.back()}}).ok());
+    for (int look = 0; look < 2; ++look) EXPECT_TRUE(absl::IsDataLoss(log->CheckFilesExist())) << last;
+  }
+}
+
 TEST_F(RaftLogTest, PrefixTruncationFreesWholeSegmentsAndStartsAfterThem) {
   auto log = Open();
   ASSERT_TRUE(log->Append({.hard_state = HardState{.term = Term(4), .vote = MemberId(2)}}).ok());
