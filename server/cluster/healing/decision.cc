@@ -372,14 +372,12 @@ class StartRules {
   }
   Verdict YieldToOtherFounding() const {
     if (!flags_.joins) {
-      // The flags may still name a retired address, at which the same flags have founded another cluster since.
       const Standing* const fork = FindAnswer([this](const Standing& other) {
-        const bool competes = !HasState(own_) || CountsOn(own_, other) || CountsOn(other, own_);
-        return !other.caller_is_forked().empty() && !HasFoundedAgain(other, own_) && (competes || Replaces(other));
+        return !other.caller_is_forked().empty() && !HasFoundedAgain(other, own_) && Competes(other);
       });
       if (fork != nullptr) return AsYielded({kRefuse, fork->caller_is_forked()}, *fork);
       const Standing* const forced = FindAnswer([this](const Standing& other) {
-        return other.caller_is_removed() && (other.has_leader() || Replaces(other));
+        return other.caller_is_removed() && (other.has_leader() || Replaces(other)) && Competes(other);
       });
       return forced != nullptr ? Verdict(Decision{kRetire}) : std::nullopt;
     }
@@ -395,6 +393,12 @@ class StartRules {
     const std::string token = LossToken(absl::StrCat(heir->founding_id()));
     if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);
     return AwaitChoice(absl::StrCat(why, ", and may lack writes that ", own_.name(), " holds"), token, *heir);
+  }
+  // Returns false for a cluster that only has the same id, because old flags have been used again at retired addresses.
+  bool Competes(const Standing& other) const {
+    const bool is_unknown = !HasState(own_) || own_.founding_id() == 0 || other.founding_id() == 0;
+    return is_unknown || other.founding_id() == own_.founding_id() || CountsOn(own_, other) || CountsOn(other, own_) ||
+           Replaces(other);
   }
   bool Replaces(const Standing& other) const {
     return other.founding_id() != own_.founding_id() && !HasSideYielded(other, survey_) &&

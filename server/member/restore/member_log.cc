@@ -95,7 +95,8 @@ absl::Status LeadUpTo(const RestoreOptions& options, const FormerCluster& logs,
   if (is_origin) return absl::OkStatus();
   return UnusableLog(logs.front(),
                      "is not the log of a member that the backup knows; add the log of an earlier member, or name a "
-                     "later backup. If the cluster was restored or imported from this one, repeat all flags of that "
+                     "later backup. After a recovery, leave out the members that were given up. If the cluster was "
+                     "restored or imported from this one, repeat all flags of that "
                      "command, and name the data directory of an initial member, with its link log in order");
 }
 
@@ -204,7 +205,8 @@ absl::Status WhyLogAddsNothing(const ReadLog& newest, raft::EntryId applied) {
     return UnusableLog(*newest.source,
                        absl::StrCat("has gone on from other entries than the backup, which ends with entry ",
                                     applied.index.value(), " of term ", applied.term.value(),
-                                    "; name a backup of its own side, or one from before the two parted"));
+                                    "; name a backup of its own side, or one from before the two parted. With an "
+                                    "archive, add --member and the name of the log's member"));
   }
   return UnusableLog(*newest.source,
                      absl::StrCat("does not go on from entry ", applied.index.value(), " of term ",

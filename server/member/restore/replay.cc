@@ -184,7 +184,8 @@ class Replayer {
 
   static absl::Status Diverged(uint64_t index, const std::string& how) {
     return absl::DataLossError(absl::StrCat("the files do not fit together at entry ", index, ": ", how,
-                                            "; restore from the files of one member with --member"));
+                                            "; restore from the files of one member with --member, after a recovery "
+                                            "from those of the member that was kept"));
   }
 
   const archive::Plan& plan_;

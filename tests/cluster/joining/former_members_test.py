@@ -121,6 +121,9 @@ class FormerMembersTest(OutageCase):
         a.set("--data-dir=new host")
         self.launch(a)
         self.assertTrue(b.start() and self.has(b), b.log())
+        kill(a)
+        a.set(f"--initial-cluster={a.name}={a.peer_url},{b.name}={b.peer_url}", "--initial-cluster-state=existing")
+        self.assertTrue(a.start(), a.log())
 
     def test_an_emptied_founder_on_a_new_host_yields_to_the_majority_with_the_data(self):
         a, b, c = (introduce([Server(self, *QUICK)])[0] for _ in range(3))
