@@ -239,16 +239,22 @@ absl::StatusOr<std::optional<std::string>> CurrentGeneration(const std::string& 
   return PathOfGeneration(dir, *number);
 }
 
+absl::StatusOr<std::string> CreateAsideFolder(const std::string& dir) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, Disk::Real().List(dir));
+  int number = 1;
+  while (std::binary_search(names.begin(), names.end(), absl::StrCat(kSetAsidePrefix, number))) ++number;
+  std::string aside = absl::StrCat(dir, "/", kSetAsidePrefix, number);
+  KEEL_RETURN_IF_ERROR(Disk::Real().CreateDir(aside));
+  return aside;
+}
+
 absl::Status SetStateAside(const std::string& dir) {
   Disk& disk = Disk::Real();
   KEEL_RETURN_IF_ERROR(disk.CreateDir(dir));
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(dir));
   const auto is_state = [](const std::string& name) { return name == kCurrentName || name.starts_with(kPrefix); };
   if (std::ranges::none_of(names, is_state)) return absl::OkStatus();
-  int number = 1;
-  while (std::binary_search(names.begin(), names.end(), absl::StrCat(kSetAsidePrefix, number))) ++number;
-  const std::string aside = absl::StrCat(dir, "/", kSetAsidePrefix, number);
-  KEEL_RETURN_IF_ERROR(disk.CreateDir(aside));
+  KEEL_ASSIGN_OR_RETURN(const std::string aside, CreateAsideFolder(dir));
   for (const std::string& name : names) {
     if (!is_state(name)) continue;
     KEEL_RETURN_IF_ERROR(disk.Rename(absl::StrCat(dir, "/", name), absl::StrCat(aside, "/", name)));

@@ -67,6 +67,8 @@ class StateMedium {
 // The database on the file system that counts in `dir`, without a look at who uses it; nullopt: there is none.
 absl::StatusOr<std::optional<std::string>> CurrentGeneration(const std::string& dir);
 
+// Creates the first folder damaged-N that `dir` lacks, and returns its path.
+absl::StatusOr<std::string> CreateAsideFolder(const std::string& dir);
 // Moves the state in `dir` to a new folder there, which leaves an empty state. A crash in between leaves a damaged or an
 // empty one. REQUIRES: the state is not open.
 absl::Status SetStateAside(const std::string& dir);

@@ -9,7 +9,9 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "base/status_macros.h"
 #include "rocksdb/file_system.h"
 #include "rocksdb/sst_file_reader.h"
@@ -85,7 +87,12 @@ absl::Status ScrubManifest(const std::string& path, uint64_t size, const ScrubPa
   if (const uint64_t whole = ScanManifest(content).whole_bytes; whole < size) {
     return absl::DataLossError(absl::StrCat("state: ", path, " is damaged at offset ", whole));
   }
-  KEEL_RETURN_IF_ERROR(CheckManifestExists(ParentOf(path)));
+  const std::string dir = ParentOf(path);
+  KEEL_RETURN_IF_ERROR(CheckManifestExists(dir));
+  // During a switch the file names a later manifest than the one in use, but never an earlier one.
+  const absl::StatusOr<std::string> current = ReadWhole(Disk::Real(), dir + "/CURRENT");
+  if (current.ok() && NumberInName(*current, kManifestPrefix) < NumberInName(path, dir + "/" + kManifestPrefix))
+    return absl::DataLossError(absl::StrCat("state: ", dir, "/CURRENT is an older copy"));
   return pace(content.size());
 }
 
@@ -112,6 +119,11 @@ absl::Status CheckLiveFiles(rocksdb::DB* db,
 }
 
 }  // namespace
+
+uint64_t NumberInName(absl::string_view name, absl::string_view prefix) {
+  uint64_t number = 0;
+  return absl::ConsumePrefix(&name, prefix) && absl::SimpleAtoi(name, &number) ? number : 0;
+}
 
 absl::Status FromOwnFiles(const rocksdb::Status& status, std::string_view what) {
   if (status.ok()) return absl::OkStatus();

@@ -22,6 +22,7 @@
 #include "storage/encryption/inventory.h"
 #include "storage/member_disk.h"
 #include "storage/state/current_files.h"
+#include "storage/state/later_state.h"
 #include "storage/state/medium.h"
 
 namespace keel::server {
@@ -62,6 +63,16 @@ absl::Status CheckIsEmpty(const Config& config) {
   return absl::DataLossError(absl::StrCat(
       "data directory ", config.data_dir,
       " holds data but no file MEMBER that says whose; restore that file, or give this member an empty directory"));
+}
+
+absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenBesideLaterStates(storage::DataDir& dir) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> folders, storage::SetLaterStatesAside(dir.state_dir()));
+  for (const std::string& folder : folders) {
+    KEEL_LOG_WARN(
+        "an older copy has been written over the state; the later state is kept (docs/outage.md, \"Older copies\")",
+        {{"path", folder}});
+  }
+  return OpenStore(dir);
 }
 
 raft::EntryId PositionOf(const storage::StateStore& store) {
@@ -253,7 +264,7 @@ absl::Status FoundData::LookAtState() {
   const absl::StatusOr<std::optional<std::string>> current = storage::CurrentGeneration(dir.state_dir());
   absl::StatusOr<std::unique_ptr<storage::StateStore>> store =
       current.ok() && !current->has_value() ? absl::DataLossError(dir.state_dir() + "/CURRENT is missing")
-                                            : OpenStore(dir);
+                                            : OpenBesideLaterStates(dir);
   if (absl::IsDataLoss(store.status()) || storage::IsDeviceError(store.status())) {
     found_.own.set_state(IsAbsence(store.status().message()) ? Standing::MISSING : Standing::DAMAGED);
     AddDamage(store.status().message());

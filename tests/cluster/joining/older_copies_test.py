@@ -7,7 +7,7 @@ import pathlib
 import re
 import shutil
 
-from harness import KEELCTL, b64, must, write
+from harness import KEELCTL, Server, b64, must, write
 from members import listed, lose
 from outage_test import QUICK, OutageCase, kill, set_aside, spoil_log
 
@@ -52,6 +52,39 @@ class OlderCopiesTest(OutageCase):
         self.launch(holder)
         self.assertEqual((self.has(holder), self.has(holder, "other side")), (False, True))
         self.assertIn(f"{holder.name}/state/damaged-1", set_aside())
+
+    def test_a_copy_that_is_unpacked_over_a_directory_leaves_the_later_state_readable(self):
+        must("openssl", "rand", "-out", "key", "32")
+        for flags, is_new_generation in ((), False), (("--encryption-key-file=key",), False), ((), True):
+            (a,) = self.launch(*self.static(1, *flags))
+            a.stop()
+            must("tar", "cf", "copy.tar", a.name)
+            self.put(*self.launch(a))
+            a.stop()
+            state = pathlib.Path(a.name, "state")
+            if is_new_generation:  # A snapshot from a leader does that.
+                (state / "gen-1").rename(state / "gen-2")
+            shutil.rmtree(f"{a.name}/log")  # A later segment could bring the write back.
+            must("tar", "xf", "copy.tar")
+            self.assertFalse(self.has(*self.launch(a)))
+            self.assertIn(f"{state}/damaged-1", a.log())
+            a.stop()
+            self.launch(a)[0].stop()
+            self.assertEqual(glob.glob(f"{state}/damaged-*"), [f"{state}/damaged-1"])
+            shutil.copytree(state / "damaged-1", "later/state")
+            must("tar", "xf", "copy.tar", "-C", "later", "--strip-components=1", "--exclude=state")
+            self.assertTrue(self.has(*self.launch(Server(self, "--drill", "--data-dir=later", *flags))))
+            shutil.rmtree("later")
+
+    def test_a_scrub_finds_an_older_state_that_was_written_over_the_running_one(self):
+        a, _, _ = self.launch(*self.static(3))
+        a.stop()
+        must("tar", "cf", "copy.tar", f"{a.name}/state")
+        self.put(*self.launch(a))
+        must("tar", "xf", "copy.tar", "--exclude=LOCK", "--exclude=*.sst")
+        self.assertEqual(a.ctl("scrub").returncode, 1)
+        self.wait(lambda: "restarting the member" in a.log())
+        self.assertTrue(self.has(a))
 
     def test_copies_wait_for_the_member_that_holds_more_and_need_no_command(self):
         a, b, c = members = self.launch(*self.static(3))

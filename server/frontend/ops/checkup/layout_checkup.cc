@@ -215,8 +215,8 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
     if (reason.empty()) continue;
     findings.push_back({Severity::kWarning, "gone back", reason,
                         "if you did not mean that, stop the clients, and restore the later writes from the archive "
-                        "(`keelctl restore --history`) or the latest directories (docs/outage.md); otherwise this "
-                        "finding ends an hour after the start"});
+                        "(`keelctl restore --history`), the latest directories or a state/damaged-* "
+                        "(docs/outage.md); otherwise this finding ends an hour after the start"});
     break;
   }
   if (const std::string id = RefusedMemberOf(facts); !id.empty()) {

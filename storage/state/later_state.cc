@@ -1,0 +1,108 @@
+#include "storage/state/later_state.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <optional>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "base/status_macros.h"
+#include "storage/disk.h"
+#include "storage/state/medium.h"
+#include "storage/state/rocks_engine.h"
+#include "storage/state/rocks_scrub.h"
+
+namespace keel::storage {
+namespace {
+
+absl::StatusOr<std::vector<std::string>> ListIfThere(const std::string& dir) {
+  absl::StatusOr<std::vector<std::string>> names = Disk::Real().List(dir);
+  return absl::IsNotFound(names.status()) ? std::vector<std::string>() : names;
+}
+
+// Returns the name that is `prefix` and the highest number, or an empty string.
+std::string HighestOf(const std::vector<std::string>& names, const char* prefix) {
+  std::string highest;
+  for (const std::string& name : names) {
+    if (NumberInName(name, prefix) > NumberInName(highest, prefix)) highest = name;
+  }
+  return highest;
+}
+
+// RocksDB writes an OPTIONS file once it has opened a database, so a manifest from an interrupted switch has none
+// behind it. Returns an empty string if no later manifest than the current one has been in use.
+absl::StatusOr<std::string> FindLaterManifest(const std::string& database, const std::vector<std::string>& names) {
+  const std::string manifest = HighestOf(names, kManifestPrefix);
+  if (NumberInName(HighestOf(names, "OPTIONS-"), "OPTIONS-") <= NumberInName(manifest, kManifestPrefix) ||
+      !std::ranges::binary_search(names, "CURRENT"))
+    return "";
+  KEEL_ASSIGN_OR_RETURN(const std::string current, ReadWhole(Disk::Real(), database + "/CURRENT"));
+  const auto is_older = [&](const std::string& name) { return name + "\n" == current && name != manifest; };
+  return std::ranges::any_of(names, is_older) ? manifest : "";
+}
+
+// The two states may share tables.
+absl::Status MoveManifest(const std::string& manifest, const std::vector<std::string>& names, const std::string& from,
+                          const std::string& to) {
+  Disk& disk = Disk::Real();
+  KEEL_RETURN_IF_ERROR(disk.CreateDir(to));
+  for (const std::string& name : names) {
+    if (!name.ends_with(".sst")) continue;
+    const std::string table = absl::StrCat(from, "/", name);
+    const std::string kept = absl::StrCat(to, "/", name);
+    std::error_code error;
+    std::filesystem::create_hard_link(table, kept, error);
+    if (error) std::filesystem::copy_file(table, kept, error);
+    if (error) return ErrnoStatus(error.value(), "state: cannot keep " + table);
+  }
+  KEEL_RETURN_IF_ERROR(ReplaceFile(disk, to + "/CURRENT", manifest + "\n"));
+  KEEL_RETURN_IF_ERROR(FileMedium()->Sync(to));
+  KEEL_RETURN_IF_ERROR(disk.Rename(absl::StrCat(from, "/", manifest), absl::StrCat(to, "/", manifest)));
+  return disk.SyncDir(to);
+}
+
+// The generation of an interrupted snapshot is later too, but it was made after the file CURRENT.
+absl::StatusOr<bool> IsLaterGeneration(const std::string& generation, const std::string& current) {
+  struct stat other = {};
+  struct stat pointer = {};
+  if (::stat(generation.c_str(), &other) != 0 || ::stat((ParentOf(current) + "/CURRENT").c_str(), &pointer) != 0)
+    return ErrnoStatus(errno, "state: cannot look at " + generation);
+  if (absl::TimeFromTimespec(pointer.st_ctim) <= absl::TimeFromTimespec(other.st_mtim)) return false;
+  const absl::StatusOr<StatePoint> later = ReadRocksPoint(generation);
+  const absl::StatusOr<StatePoint> earlier = ReadRocksPoint(current);
+  return later.ok() && earlier.ok() && later->applied.index > earlier->applied.index;
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<std::string>> SetLaterStatesAside(const std::string& state_dir) {
+  std::vector<std::string> folders;
+  const auto new_generation = [&]() -> absl::StatusOr<std::string> {
+    KEEL_ASSIGN_OR_RETURN(folders.emplace_back(), CreateAsideFolder(state_dir));
+    KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), folders.back() + "/CURRENT", "gen-1\n"));
+    return folders.back() + "/gen-1";
+  };
+  KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> current, CurrentGeneration(state_dir));
+  if (!current.has_value()) return folders;
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> generations, ListIfThere(state_dir));
+  for (const std::string& name : generations) {
+    const std::string generation = absl::StrCat(state_dir, "/", name);
+    if (NumberInName(name, "gen-") == 0 || generation == *current) continue;
+    KEEL_ASSIGN_OR_RETURN(const bool is_later, IsLaterGeneration(generation, *current));
+    if (!is_later) continue;
+    KEEL_ASSIGN_OR_RETURN(const std::string to, new_generation());
+    KEEL_RETURN_IF_ERROR(Disk::Real().Rename(generation, to));
+    KEEL_RETURN_IF_ERROR(Disk::Real().SyncDir(folders.back()));
+  }
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> files, ListIfThere(*current));
+  KEEL_ASSIGN_OR_RETURN(const std::string manifest, FindLaterManifest(*current, files));
+  if (manifest.empty()) return folders;
+  KEEL_ASSIGN_OR_RETURN(const std::string to, new_generation());
+  KEEL_RETURN_IF_ERROR(MoveManifest(manifest, files, *current, to));
+  return folders;
+}
+
+}  // namespace keel::storage
