@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
@@ -33,14 +34,6 @@ bool HasUnfinishedRecovery(const Situation& now) {
 
 bool Lists(const Standing& lister, const Standing& member) {
   return std::ranges::count(lister.members(), member.member_id(), &Standing::Member::id) > 0;
-}
-
-// The state of a member that has crashed may still list one that its log has removed.
-bool CountsOn(const Standing& lister, const Standing& process) {
-  const auto is_voter = [&lister](uint64_t id) { return absl::c_linear_search(lister.voters(), id); };
-  return is_voter(process.member_id()) || absl::c_any_of(lister.members(), [&](const Standing::Member& listed) {
-           return is_voter(listed.id()) && IsAt(listed, process);
-         });
 }
 
 // The rules in the order of the table in README.md. Each returns nullopt if it does not apply.
@@ -394,12 +387,7 @@ class StartRules {
     if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);
     return AwaitChoice(absl::StrCat(why, ", and may lack writes that ", own_.name(), " holds"), token, *heir);
   }
-  // Returns false for a cluster that only has the same id, because old flags have been used again at retired addresses.
-  bool Competes(const Standing& other) const {
-    const bool is_unknown = !HasState(own_) || own_.founding_id() == 0 || other.founding_id() == 0;
-    return is_unknown || other.founding_id() == own_.founding_id() || CountsOn(own_, other) || CountsOn(other, own_) ||
-           Replaces(other);
-  }
+  bool Competes(const Standing& other) const { return Compete(own_, other) || Replaces(other); }
   bool Replaces(const Standing& other) const {
     return other.founding_id() != own_.founding_id() && !HasSideYielded(other, survey_) &&
            (absl::c_linear_search(other.former_foundings(), own_.founding_id()) ||
@@ -503,6 +491,11 @@ class StartRules {
     if (!(own_.is_set_back() || own_.is_superseded()) || Leader() != nullptr || fellows_.NextSetBack() == &own_)
       return std::nullopt;
     if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;
+    if (own_.has_yielded() && FindAnswer(&Standing::leads) != nullptr) {
+      return Decision{kWait, TroubleOf(own_) +
+                                 "; to keep the serving side, stop this member, and add it there with an empty "
+                                 "directory (docs/outage.md, \"Two sides\")"};
+    }
     return Decision{kWait, TroubleOf(own_) + "; it waits for the members that may hold later writes"};
   }
 
@@ -645,14 +638,16 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
 joining::Record RecordAfterLeaving(const joining::Record& record) {
   joining::Record kept;
   kept.set_has_left(true);
+  kept.set_was_superseded(record.is_superseded());
   *kept.mutable_former_peer_urls() = record.former_peer_urls();
   if (record.has_former_data()) *kept.mutable_former_data() = record.former_data();
   return kept;
 }
 
 const Standing* NewestList(const Survey& survey) {
-  const auto newest = std::ranges::max_element(survey.answers, {}, [](const Standing& other) {
-    return std::pair(other.membership_index(), other.applied_index());
+  const auto newest = std::ranges::max_element(survey.answers, {}, [&survey](const Standing& other) {
+    const bool counts = other.membership_index() > 0 && !HasSideYielded(other, survey);
+    return std::tuple(counts, other.membership_index(), other.applied_index());
   });
   return newest != survey.answers.end() && newest->membership_index() > 0 ? &*newest : nullptr;
 }

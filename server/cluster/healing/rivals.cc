@@ -6,11 +6,15 @@
 namespace keel::server {
 namespace {
 
-bool ClaimsMemberOf(const joining::Standing& lister, const Fellows& side) {
-  return absl::c_any_of(lister.members(), [&side](const joining::Standing::Member& listed) {
-    return absl::c_any_of(side.all(),
-                          [&listed](const auto* member) { return !member->waits() && IsAt(listed, *member); });
+bool Claims(const joining::Standing& lister, const joining::Standing& process) {
+  return absl::c_any_of(lister.members(), [&process](const joining::Standing::Member& listed) {
+    return !listed.is_unlisted() && IsAt(listed, process);
   });
+}
+
+bool ClaimsMemberOf(const joining::Standing& lister, const Fellows& side) {
+  return absl::c_any_of(side.all(),
+                        [&lister](const auto* member) { return !member->waits() && Claims(lister, *member); });
 }
 
 // The other side may have removed that member before its recovery, without its knowledge. Without --join only the
@@ -42,6 +46,15 @@ bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& 
   return founder.founding_id() != lister.founding_id() && IsOnlyVoter(founder) && !founder.has_recovery() &&
          !founder.owes_rollback() && founder.rollback_index() == 0 && lister.voters_size() > 2 &&
          absl::c_any_of(lister.members(), is_former_self);
+}
+
+bool Compete(const joining::Standing& one, const joining::Standing& other) {
+  const auto counts_on = [](const joining::Standing& lister, const joining::Standing& process) {
+    return absl::c_linear_search(lister.voters(), process.member_id()) || Claims(lister, process) ||
+           HasRecoveredFrom(lister, process);
+  };
+  const bool is_unknown = !HasState(one) || one.founding_id() == 0 || other.founding_id() == 0;
+  return is_unknown || one.founding_id() == other.founding_id() || counts_on(one, other) || counts_on(other, one);
 }
 
 const joining::Standing* ElderRival(const joining::Standing& own, const Survey& survey) {

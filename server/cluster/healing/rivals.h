@@ -21,6 +21,10 @@ Tenure TenureOf(const Fellows& side);
 // alone under its first flags. Nobody has consented to that, so it outranks no majority, however long it has served.
 bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& lister);
 
+// Returns false if `other` is of a cluster that only has the same id, because old flags have been used again at retired
+// addresses.
+bool Compete(const joining::Standing& one, const joining::Standing& other);
+
 // Returns a member that has a leader, and whose side outranks that of `own`, or null.
 const joining::Standing* ElderRival(const joining::Standing& own, const Survey& survey);
 

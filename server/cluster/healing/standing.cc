@@ -52,11 +52,13 @@ void DescribeLog(raft::Index start, raft::EntryId last, const raft::Membership& 
   standing->set_last_index(last.index.value());
   for (const raft::MemberId id : newest.voters) standing->add_voters(id.value());
   for (const raft::MemberId id : newest.outgoing_voters) standing->add_outgoing_voters(id.value());
+  const auto lacks = [&newest](uint64_t id) { return !newest.voters.empty() && !newest.Contains(raft::MemberId(id)); };
   for (Standing::Member& listed : *standing->mutable_members()) {
+    listed.set_is_unlisted(lacks(listed.id()));
     if (listed.id() == standing->member_id()) listed.set_is_observer(newest.IsObserver(raft::MemberId(listed.id())));
   }
   // A recovery commits the whole log, so a member whose log removes it cannot be recovered from.
-  standing->set_is_unlisted(!newest.voters.empty() && !newest.Contains(raft::MemberId(standing->member_id())));
+  standing->set_is_unlisted(lacks(standing->member_id()));
   if (standing->is_unlisted()) standing->set_is_outside(true);
 }
 

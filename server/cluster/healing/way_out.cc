@@ -15,10 +15,23 @@ namespace {
 
 constexpr char kRestoreSection[] = "(docs/outage.md, step 4)";
 
+const joining::Standing& NewestLister(const Fellows& fellows) {
+  return *std::ranges::max(fellows.all(), {}, [](const joining::Standing* member) {
+    return IsFreshRestore(*member) ? 0 : member->applied_index();
+  });
+}
+
 // Lists what would end the outage without any loss.
 std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, std::vector<std::string> absent) {
   std::vector<std::string> remedies;
   for (const joining::Standing& other : survey.answers) {
+    // A process that has lost its place says nothing about a successor of its name.
+    const auto& listed = NewestLister(fellows).members();
+    const auto namesake = std::ranges::find(listed, other.name(), &joining::Standing::Member::name);
+    if (other.has_former_data() && namesake != listed.end() && !IsAt(*namesake, other)) {
+      std::ranges::replace(absent, other.name(), other.name() + " at " + absl::StrJoin(namesake->peer_urls(), ","));
+      continue;
+    }
     if (std::erase(absent, other.name()) > 0 && !other.has_yielded() && !other.has_former_data())
       remedies.push_back("start " + other.name() + " on its latest directory");
   }
@@ -35,12 +48,6 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
   std::ranges::sort(remedies);
   remedies.erase(std::unique(remedies.begin(), remedies.end()), remedies.end());
   return remedies;
-}
-
-const joining::Standing& NewestLister(const Fellows& fellows) {
-  return *std::ranges::max(fellows.all(), {}, [](const joining::Standing* member) {
-    return IsFreshRestore(*member) ? 0 : member->applied_index();
-  });
 }
 
 std::vector<std::string> AbsentMembers(const Fellows& fellows) {

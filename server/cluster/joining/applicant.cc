@@ -146,6 +146,17 @@ const joining::Standing* Applicant::ChooseLeader(const Survey& survey) {
 void Applicant::PlanJoin(const Survey& survey, absl::Time now) {
   const joining::Standing* const leader = ChooseLeader(survey);
   if (leader == nullptr) return;
+  // A retired host must not take its seat back while its successor reboots.
+  const auto is_successor = [this](const joining::Standing::Member& listed) {
+    return listed.name() == options_.name &&
+           absl::c_find_first_of(listed.peer_urls(), options_.peer_urls) == listed.peer_urls().end();
+  };
+  if (const auto successor = absl::c_find_if(leader->members(), is_successor);
+      record_.was_superseded() && successor != leader->members().end()) {
+    waits_for_ = absl::StrCat("the name has passed to the member at ", absl::StrJoin(successor->peer_urls(), ","),
+                              "; stop this one, or run `keelctl member remove` if that one is gone for good");
+    return;
+  }
   leader_seen_at_ = std::min(leader_seen_at_, now);
   waits_for_ = "the leader admits one member at a time";
   if (LowerApplicant(survey, options_.name) != nullptr && now - leader_seen_at_ < kYieldToLowerNames) return;

@@ -31,6 +31,24 @@ class FormerMembersTest(OutageCase):
         (drill,) = self.launch(Server(self, "--drill", "--data-dir=former"))
         self.assertTrue(self.has(drill))
 
+    def test_a_retired_host_neither_takes_the_seat_of_its_successor_nor_hides_it_from_the_advice(self):
+        a, b, retired, successor = self.members(4, *QUICK)
+        self.launch(a, b, retired)
+        kill(retired)
+        successor.set(f"--name={retired.settings['name']}")
+        self.launch(successor)
+        self.wait(lambda: successor.probe("/readyz/non_learner") == 200)
+        seat = listed(a)["n11"]["ID"]
+        kill(successor)
+        retired.launch()
+        self.says(retired, f"the name has passed to the member at {successor.peer_url}")
+        self.assertEqual(listed(a)["n11"]["ID"], seat)
+        kill(b)
+        self.advice(f"bring back n10, n11 at {successor.peer_url} with the latest data", a, retired)
+        self.launch(b)
+        self.wait(lambda: a.ctl("member", "remove", "n11").returncode == 0)
+        self.ready(retired)
+
     def test_a_removed_member_without_join_stays_up_to_be_weighed(self):
         a, b, c = members = self.launch(*self.static(3))
         kill(c)

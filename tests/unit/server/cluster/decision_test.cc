@@ -314,6 +314,41 @@ TEST_F(DecisionTest, AMajorityInAnElectionOutranksAForcedMemberAndACounter) {
   EXPECT_EQ(Next(), kRun);
 }
 
+TEST_F(DecisionTest, AnElderClusterAtTheAddressOfARemovedMemberIsNoRival) {
+  joining::Standing& stray = Answers(5);
+  stray.set_founding_id(9);
+  stray.mutable_members()->DeleteSubrange(0, 4);
+  stray.mutable_voters()->erase(stray.voters().begin(), stray.voters().end() - 1);
+  stray.set_has_leader(true);
+  stray.set_serves_since(1);
+  Answers(2);
+  Answers(3);
+  EXPECT_EQ(Next(), kWait);
+  // The state of the crashed member still lists it.
+  now_.own.clear_voters();
+  const raft::Membership newest{.voters = {raft::MemberId(1), raft::MemberId(2), raft::MemberId(3)}};
+  DescribeLog(raft::Index(1), {raft::Term(2), raft::Index(12)}, newest, &now_.own);
+  EXPECT_EQ(Next(), kRun);
+}
+
+TEST_F(DecisionTest, ASideThatHasYieldedNamesTheNextStepAndKeepsNoNewcomerOut) {
+  joining::Standing& leader = Answers(2);
+  leader.set_founding_id(9);
+  leader.set_has_leader(true);
+  leader.set_leads(true);
+  leader.mutable_members(0)->clear_directory_id();
+  now_.own.set_is_set_back(true);
+  now_.own.set_has_yielded(true);
+  EXPECT_THAT(Decide(now_, survey_).reason, ::testing::HasSubstr("add it there with an empty directory"));
+
+  joining::Standing& stopped = Answers(3);
+  stopped.set_has_yielded(true);
+  stopped.set_membership_index(9);
+  now_ = {.flags = {.expects_cluster = true}};
+  now_.own.add_peer_urls("1");
+  EXPECT_EQ(Next(), kEnter);
+}
+
 // A cluster that 0.1 has founded has the founding id zero.
 TEST_F(DecisionTest, AMemberWhoseLogHasItsRemovalButNotTheCommitRetires) {
   for (const uint64_t founding : {8, 0}) {
