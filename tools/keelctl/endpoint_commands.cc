@@ -18,7 +18,7 @@ namespace {
 constexpr absl::Duration kBetweenChecks = absl::Milliseconds(100);
 constexpr absl::Duration kVoteCheckTimeout = absl::Seconds(2);
 
-// Healthy: a linearizable read succeeds there, and no alarm is active.
+// Healthy: a linearizable read succeeds there, no alarm is active, and the member reports no damage.
 EndpointHealth CheckHealth(Client& client, const std::string& endpoint) {
   EndpointHealth health{.endpoint = endpoint};
   const absl::Time start = absl::Now();
@@ -38,7 +38,12 @@ EndpointHealth CheckHealth(Client& client, const std::string& endpoint) {
     for (const Alarm& alarm : alarms->alarms) absl::StrAppend(&health.error, AlarmName(alarm.type), " ");
     return health;
   }
-  health.healthy = true;
+  // A member with damaged or missing files still reads. Only its errors about them refer to its log.
+  const auto status = client.maintenance().Status(endpoint);
+  for (const std::string& error : status.ok() ? status->errors : std::vector<std::string>()) {
+    if (absl::EndsWith(error, "; see its log")) health.error = error;
+  }
+  health.healthy = health.error.empty();
   return health;
 }
 

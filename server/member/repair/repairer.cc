@@ -57,6 +57,9 @@ void Repairer::AddMetrics() {
   metrics.AddSeries({.name = "keel_member_damaged",
                      .help = "1 from the moment this member finds damage in its data until it has been repaired.",
                      .value = [this] { return Health().ok() ? 0.0 : 1.0; }});
+  metrics.AddSeries({.name = "keel_member_files_unusable",
+                     .help = "1 while this running member cannot open its files, as for lack of rights.",
+                     .value = [this] { return has_unusable_files_ ? 1.0 : 0.0; }});
   metrics.AddSeries({.name = "keel_member_abstains",
                      .help = "1 while this member neither votes nor campaigns, because it may have lost log entries.",
                      .value = [this] { return member_->node->status().core.abstains ? 1.0 : 0.0; }});
@@ -102,6 +105,7 @@ absl::Status Repairer::Damage() const {
 }
 
 // The errors name no files, because anybody may ask for a member's health.
+// `keelctl endpoint health` knows these errors by their last words.
 absl::Status Repairer::Health() const {
   if (awaits_repair_)
     return absl::DataLossError("the member has lost data and abstains until a leader has repaired it; see its log");
@@ -136,6 +140,10 @@ void Repairer::WatchFiles() {
   const absl::Status log = data_.log->CheckFilesExist();
   const bool lacks_state = absl::IsDataLoss(state);
   const bool lacks_log = absl::IsDataLoss(log);
+  absl::Status refusal = lacks_state ? absl::OkStatus() : state;
+  if (!lacks_log) refusal.Update(log);
+  if (!has_unusable_files_.exchange(!refusal.ok()) && !refusal.ok())
+    KEEL_LOG_WARN("this member cannot open its own files; mend that before its next start", {{"error", refusal}});
   if (!lacks_state) has_donor_ = false;
   lacks_files_ = lacks_state ? lacks_state_.load() : lacks_log && lacks_log_;
   lacks_state_ = lacks_state;

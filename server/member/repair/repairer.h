@@ -85,6 +85,7 @@ class Repairer {
   std::atomic<bool> has_failed_ = false;
   std::atomic<bool> lacks_files_ = false;  // Two looks in a row have missed a file.
   std::atomic<bool> lacks_state_ = false;
+  std::atomic<bool> has_unusable_files_ = false;  // The system has refused the last look at a file.
   std::atomic<bool> has_donor_ = false;
   std::atomic<bool> awaits_turn_ = false;
   std::atomic<bool> has_missed_log_ = false;  // KeepsWrites() has failed since the job's last step.

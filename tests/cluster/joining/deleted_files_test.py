@@ -54,12 +54,25 @@ class DeletedFilesTest(OutageCase):
             self.assertNotIn("restarting the member", member.log())
             self.assertFalse(os.path.exists(f"{member.name}/state"))
             self.assertIn("takes no writes", member.call("kv/put", key="aw==")["message"])
+            self.assertRegex(member.ctl("endpoint", "health").text, "is unhealthy.*files of the member are missing")
         for member in members:
             member.pause()
             os.rename(member.name + ".away", f"{member.name}/state")
         for member in members:
             member.resume()
         self.ready(*members)
+
+    def test_doctor_names_a_running_member_that_cannot_open_its_files(self):
+        (a,) = self.launch(*self.static(1))
+        (manifest,) = glob.glob(f"{a.name}/state/gen-*/MANIFEST-*")
+        a.pause()
+        os.rename(manifest, "manifest")
+        os.symlink(os.path.basename(manifest), manifest)  # Not even root can open a link to itself.
+        a.resume()
+        self.advice(f"problem .*{a.name} .* cannot open its own files", a)
+        self.assertRegex(a.log(), "cannot open its own files.*MANIFEST")
+        os.replace("manifest", manifest)
+        self.advice("no member has found damage", a)
 
     def test_the_advice_restarts_no_member_whose_process_has_the_last_state(self):
         a, b, c = self.launch(*self.static(3))

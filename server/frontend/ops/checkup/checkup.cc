@@ -145,12 +145,16 @@ class Examination {
             "it repairs itself once the other members form a quorum, and takes no writes while files are missing. If all "
             "members stay like this, put the files back, or else copy the keys out with `keelctl get` before you stop "
             "any; then restart them, and ask again (docs/outage.md)");
+      } else if (page.Sum("keel_member_files_unusable") > 0) {
+        Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " cannot open its own files; its log says why"),
+            "mend their owner and rights, or the limit on descriptors, before you restart it");
       } else if (set_aside > 0 || (repaired > absl::UnixEpoch() && facts_.now - repaired < absl::Hours(1))) {
         Say(Severity::kWarning, "damage",
             absl::StrCat(Named(member), " has recovered from damage, and keeps ", HumanSize(set_aside), " set aside"),
             set_aside > 0 ? "see the cause in its log, and check its disk if bytes were wrong; then remove what is named "
                             "damaged-* in its data directory, log/ and state/; "
-                            "after an accepted loss, those files may be the last copy of the lost writes"
+                            "after an accepted loss or a start on older copies, those files may be the last copy of "
+                            "the lost writes"
                           : "check its disk");
       }
     });
