@@ -72,7 +72,7 @@ METRIC_SUBJECTS = {
     "Namespaces": "namespace",
     "ZooKeeper, Consul, Eureka and DNS": "^keel_(zookeeper|consul|eureka|dns|check|layer)_",
     "Security": "auth|audit|tls|encryption|plain_text|port_open",
-    "Damage and repair": "abstains|damaged|waiting_info|recovery|repair|scrub|state_hash|former",
+    "Damage and repair": "abstains|damaged|unusable|second_leader|waiting_info|recovery|repair|scrub|state_hash|former",
     "Process": "^(process|os|promhttp)_",
     "Leases": "lease",
     "Watches": "watch|events",

@@ -227,8 +227,8 @@ class StartRules {
         {kWait,
          absl::StrCat(why, "; ", longer,
                       " has the longer log; choose the side to keep (docs/outage.md, \"Two sides\"): stop the side of ",
-                      winner.name(), " and ask again, or restart ", own_.name(), " with --accept-data-loss=", token,
-                      " to give its entries up",
+                      winner.name(), " at ", absl::StrJoin(winner.peer_urls(), ","), " and ask again, or restart ",
+                      own_.name(), " with --accept-data-loss=", token, " to give its entries up",
                       own_.recover_file().empty() ? "" : "; its --recover-file takes that token too")},
         winner);
   }
@@ -584,6 +584,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->set_last_name(now.own.name());
   if (!now.flags.joins) record->clear_is_new();
   record->clear_leaves();
+  record->clear_may_have_successor();
   record->clear_refused_term();
   record->clear_is_superseded();
   record->clear_witness();
@@ -624,6 +625,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (situation.flags.forces && decision.step == kRefuse && HasState(own)) record->set_was_forced(true);
   if (decision.step == kMarkCopy) record->set_is_copy(true);
   if (decision.step == kLeave) {
+    if (record->is_superseded() || own.is_outdated()) record->set_may_have_successor(true);
     record->set_leaves(true);
     if (HasAdmittedState(own)) *record->mutable_former_data() = EndOfData(own);
     record->clear_former_peer_urls();
@@ -638,7 +640,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
 joining::Record RecordAfterLeaving(const joining::Record& record) {
   joining::Record kept;
   kept.set_has_left(true);
-  kept.set_was_superseded(record.is_superseded());
+  kept.set_may_have_successor(record.may_have_successor());
   *kept.mutable_former_peer_urls() = record.former_peer_urls();
   if (record.has_former_data()) *kept.mutable_former_data() = record.former_data();
   return kept;

@@ -2,6 +2,7 @@
 
 #include <utility>
 #include "absl/algorithm/container.h"
+#include "server/cluster/healing/standing.h"
 
 namespace keel::server {
 namespace {
@@ -37,6 +38,11 @@ std::set<std::string> FormerUrls(const joining::Standing& own) {
 bool IsStraggler(const joining::Standing& own, const joining::Standing& process) {
   return process.cluster_id() == own.cluster_id() && process.founding_id() == own.founding_id() &&
          !process.has_leader();
+}
+
+bool IsSecondLeader(const joining::Standing& own, const joining::Standing& process) {
+  return process.cluster_id() == own.cluster_id() && process.founding_id() == own.founding_id() && process.leads() &&
+         absl::c_none_of(own.members(), [&process](const auto& listed) { return IsAt(listed, process); });
 }
 
 }  // namespace keel::server

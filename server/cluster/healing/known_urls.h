@@ -19,4 +19,8 @@ std::set<std::string> FormerUrls(const joining::Standing& own);
 // because the address may have passed to another cluster, or the data may have been made into one.
 bool IsStraggler(const joining::Standing& own, const joining::Standing& process);
 
+// Returns true if the process at a former URL leads a copy of the cluster that `own` leads, as when the members have
+// moved by a copy of their directories, and the retired hosts have started again.
+bool IsSecondLeader(const joining::Standing& own, const joining::Standing& process);
+
 }  // namespace keel::server

@@ -66,6 +66,7 @@ std::vector<std::string> AbsentMembers(const Fellows& fellows) {
         absent.push_back(name);
     }
   }
+  std::ranges::sort(absent);
   return absent;
 }
 

@@ -152,7 +152,7 @@ void Applicant::PlanJoin(const Survey& survey, absl::Time now) {
            absl::c_find_first_of(listed.peer_urls(), options_.peer_urls) == listed.peer_urls().end();
   };
   if (const auto successor = absl::c_find_if(leader->members(), is_successor);
-      record_.was_superseded() && successor != leader->members().end()) {
+      record_.may_have_successor() && successor != leader->members().end()) {
     waits_for_ = absl::StrCat("the name has passed to the member at ", absl::StrJoin(successor->peer_urls(), ","),
                               "; stop this one, or run `keelctl member remove` if that one is gone for good");
     return;

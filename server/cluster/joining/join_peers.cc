@@ -137,6 +137,11 @@ Survey JoinPeers::Ask(const Applicant::Round& round, const std::set<std::string>
   return survey;
 }
 
+JoinPeers::Results JoinPeers::LookAt(const std::set<std::string>& urls) {
+  timeout_ = options_.timeout;
+  return Call(urls, {});
+}
+
 template <typename Response, typename Request>
 absl::StatusOr<Response> JoinPeers::Fetch(uint64_t process, const char* method, const Request& request) {
   return calls_.AskAndWait<Response>(channels_.at(found_at_.at(process)).get(),

@@ -43,6 +43,9 @@ class JoinPeers {
   enum class Haste : uint8_t { kPatient, kQuick };
   Survey Ask(const Applicant::Round& round, const std::set<std::string>& known, Haste haste = Haste::kPatient,
              const joining::Standing* seeker = nullptr);
+  using Results = std::map<std::string, absl::StatusOr<joining::Standing>>;  // By URL.
+  // Asks at each URL without saying who calls, and calls nobody whom the answers mention.
+  Results LookAt(const std::set<std::string>& urls);
   // These ask a process of the last survey for a piece of its state, and for entries of its log.
   absl::StatusOr<joining::CopyResponse> Copy(uint64_t process, const joining::CopyRequest& request);
   absl::StatusOr<joining::LendResponse> Lend(uint64_t process, const joining::LendRequest& request);
@@ -52,8 +55,6 @@ class JoinPeers {
   void Stop() { calls_.Stop(); }
 
  private:
-  using Results = std::map<std::string, absl::StatusOr<joining::Standing>>;  // By URL.
-
   std::vector<std::string> NoteCaller(const joining::Request& request);
   template <typename Response, typename Request>
   absl::StatusOr<Response> Fetch(uint64_t process, const char* method, const Request& request);

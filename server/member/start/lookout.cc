@@ -15,6 +15,7 @@ namespace {
 constexpr absl::Duration kLookoutPoll = absl::Milliseconds(500);
 constexpr absl::Duration kSurveyIntervalAlone = absl::Seconds(10);
 constexpr absl::Duration kSurveyIntervalForRivals = absl::Seconds(3);
+constexpr absl::Duration kFormerUrlsInterval = absl::Seconds(30);
 constexpr absl::Duration kVolumeNoteInterval = absl::Seconds(5);
 
 }  // namespace
@@ -55,6 +56,12 @@ void Lookout::Start(Parts parts) {
         const uint64_t id = RefusedId();
         return id != 0 ? Metrics::Labels{{"member", HexId(id)}} : Metrics::Labels();
       });
+  metrics.AddInfo("keel_second_leader_info",
+                  "1 while this leader finds another one of its cluster at the former peer URL in the label url.",
+                  [this] {
+                    absl::MutexLock lock(&mu_);
+                    return second_leader_.empty() ? Metrics::Labels() : Metrics::Labels{{"url", second_leader_}};
+                  });
   metrics.AddSeries({.name = "keel_member_drills",
                      .help = "1 if this member runs with --drill, so that its writes end with the process.",
                      .value = [this] { return config_.drill ? 1 : 0; }});
@@ -165,6 +172,10 @@ absl::Duration Lookout::Step() {
     noted_at_ = now;
     NoteProgress(config_, data_.identity, *data_.store);
   }
+  if (now >= next_look_at_former_urls_) {
+    next_look_at_former_urls_ = now + kFormerUrlsInterval;
+    LookForSecondLeader();
+  }
   if (parts_.member->node->leader() != raft::kNobody) {
     led_at_ = now;
     NoteLeader(true);
@@ -248,6 +259,20 @@ void Lookout::NoteMembers() {
       "are down; add --initial-cluster-state=existing");
 }
 
+// The look is anonymous, and stops neither side: the retired hosts may have started first.
+void Lookout::LookForSecondLeader() {
+  const joining::Standing own = StandingFor({});
+  std::string found;
+  if (own.leads()) {
+    for (const auto& [url, answer] : inquiry_.peers().LookAt(FormerUrls(own))) {
+      if (answer.ok() && IsSecondLeader(own, *answer)) found = url;
+    }
+  }
+  absl::MutexLock lock(&mu_);
+  if (std::exchange(second_leader_, found) != found && !found.empty())
+    KEEL_LOG_WARN("another leader of this cluster serves at a former address; see `keelctl doctor`", {{"url", found}});
+}
+
 bool Lookout::TakesTurn(joining::Standing own, const Survey& survey) {
   own.set_asks_to_leave(asks_to_leave_);
   const Turn turn = parts_.repairer->awaits_turn() ? NextTurn(own, survey) : Turn::kAsk;
@@ -276,10 +301,10 @@ void Lookout::NoteLeader(bool is_there) {
 
 // With --join, all addresses may have changed at once.
 void Lookout::LearnAddresses(const Fellows& fellows) const {
-  if (config_.join.empty()) return;
+  if (config_.join.empty() && parts_.member->node->leader() != raft::kNobody) return;
   raftpb::PeerAck found;
   for (const joining::Standing* const other : fellows.all()) {
-    if (other->waits()) continue;
+    if (other->waits() || (config_.join.empty() && !other->has_leader())) continue;
     raftpb::PeerAck::Address* const address = found.add_addresses();
     address->set_member_id(other->member_id());
     *address->mutable_peer_urls() = other->peer_urls();

@@ -7,6 +7,7 @@
 #include <functional>
 #include <string>
 #include <tuple>
+#include "absl/synchronization/mutex.h"
 #include "base/job.h"
 #include "server/cluster/healing/entry_loan.h"
 #include "server/cluster/healing/state_copy.h"
@@ -54,6 +55,7 @@ class Lookout {
   // Returns true if this member's flags would let it found a second cluster alone, should it lose its directory.
   bool CouldFoundAlone() const;
   void NoteMembers();
+  void LookForSecondLeader();
   void NoteLeader(bool is_there);
   // Returns true if the leader is an older copy. The member then restarts.
   bool RefusesLeader(const Fellows& fellows) const;
@@ -78,6 +80,8 @@ class Lookout {
   mutable std::atomic<bool> has_refused_{false};         // This member has refused a caller since its last survey.
   mutable RefusedMember refused_;
   std::atomic<bool> asks_to_leave_{false};  // Only the job sets it.
+  absl::Mutex mu_;
+  std::string second_leader_ ABSL_GUARDED_BY(mu_);  // Its peer URL, or empty.
 
   // Only the job uses these.
   absl::Time led_at_;                                   // When the member last had a leader, or started.
@@ -86,6 +90,7 @@ class Lookout {
   bool is_in_outage_ = true;  // The current recovery token may have been advised.
   bool stands_back_ = false;  // As in Turn.
   bool has_warned_of_flags_ = false;
+  absl::Time next_look_at_former_urls_ = absl::InfinitePast();
   absl::Time surveyed_at_ = absl::InfinitePast();
   absl::Time rivalled_since_ = absl::InfiniteFuture();
   Job job_{"lookout", [this] { return Step(); }};

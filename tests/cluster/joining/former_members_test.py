@@ -49,6 +49,46 @@ class FormerMembersTest(OutageCase):
         self.wait(lambda: a.ctl("member", "remove", "n11").returncode == 0)
         self.ready(retired)
 
+    def moved(self, member):
+        """Stops the member, and returns its successor, which has a copy of its directory and other ports."""
+        member.stop()
+        successor = Server(self, peer_scheme=member.peer_url.split(":")[0])
+        own = {name: value for name, value in successor.settings.items() if name.endswith(("-urls", "data-dir"))}
+        successor.settings = member.settings | own
+        shutil.copytree(member.name, successor.name)
+        return successor
+
+    def test_a_host_that_was_retired_by_a_copy_leaves_the_seat_to_its_successor(self):
+        a, _, retired = self.launch(*self.members(3, *QUICK))
+        (successor,) = self.launch(self.moved(retired))
+        self.wait(lambda: listed(a)["n11"]["peerURLs"] == [successor.peer_url])
+        kill(successor)
+        retired.launch()
+        self.says(retired, f"the name has passed to the member at {successor.peer_url}")
+        self.launch(successor)
+        self.assertEqual(glob.glob(f"{successor.name}/former-*"), [])
+
+    def test_doctor_names_a_retired_host_that_serves_beside_its_successor(self):
+        (retired,) = self.launch(*self.static(1))
+        (successor,) = self.launch(self.moved(retired))
+        self.launch(retired)
+        self.advice(f"problem .* another leader of this cluster serves at {retired.peer_url}", successor)
+        self.put(successor)
+
+    def test_a_moved_member_finds_its_cluster_through_a_peer_at_another_members_address(self):
+        a, b, c = self.launch(*self.static(3))
+        new_a, new_b, _ = (self.moved(member) for member in (a, b, c))
+        c.set(f"--listen-peer-urls={a.peer_url}", f"--initial-advertise-peer-urls={a.peer_url}")
+        self.launch(new_a, c)
+        self.launch(new_b)
+
+    def test_doctor_fails_if_it_could_not_check_the_cluster(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b, c)
+        a.set("--election-timeout=50000")  # The advice for an outage comes after three of these.
+        a.launch()
+        self.advice("problem .* the cluster was not checked", a)
+
     def test_a_removed_member_without_join_stays_up_to_be_weighed(self):
         a, b, c = members = self.launch(*self.static(3))
         kill(c)

@@ -25,10 +25,10 @@ class JoinCase(Case):
             member.set("--stabilization-time=2s", *flags)
         return members
 
-    def wait(self, holds):
+    def wait(self, holds, describe=None):
         """Waits for a condition. If it never holds, the end of each log is shown."""
         try:
-            return eventually(lambda: holds() or time.sleep(0.1), seconds=120)
+            return eventually(lambda: holds() or time.sleep(0.1), seconds=120, describe=describe)
         except AssertionError:
             for log in sorted(glob.glob("*.log")):
                 print(f"--- {log}", *read(log).splitlines()[-12:], sep="\n", file=sys.stderr)

@@ -59,6 +59,7 @@ class OlderCopiesTest(OutageCase):
             (a,) = self.launch(*self.static(1, *flags))
             a.stop()
             must("tar", "cf", "copy.tar", a.name)
+            self.launch(a)[0].stop()
             self.put(*self.launch(a))
             a.stop()
             state = pathlib.Path(a.name, "state")
@@ -71,10 +72,12 @@ class OlderCopiesTest(OutageCase):
             a.stop()
             self.launch(a)[0].stop()
             self.assertEqual(glob.glob(f"{state}/damaged-*"), [f"{state}/damaged-1"])
-            shutil.copytree(state / "damaged-1", "later/state")
-            must("tar", "xf", "copy.tar", "-C", "later", "--strip-components=1", "--exclude=state")
-            self.assertTrue(self.has(*self.launch(Server(self, "--drill", "--data-dir=later", *flags))))
-            shutil.rmtree("later")
+            later = a.name + ".later"
+            must("sh", "-c", f"cp -aL {a.name} {later} && rm -r {later}/log {later}/state && cp -a {state}/damaged-1 {later}/state")
+            drill = Server(self, "--drill", f"--data-dir={later}", *flags)
+            self.refuses(drill, "--accept-data-loss=")
+            drill.set(re.search(r"--accept-data-loss=\S+", drill.log())[0])
+            self.assertTrue(self.has(*self.launch(drill)))
 
     def test_a_scrub_finds_an_older_state_that_was_written_over_the_running_one(self):
         a, _, _ = self.launch(*self.static(3))

@@ -48,7 +48,8 @@ class OutageCase(JoinCase):
 
     def advice(self, pattern, *members):
         endpoints = ",".join(member.url for member in members)
-        return self.wait(lambda: re.search(pattern, run(KEELCTL, f"--endpoints={endpoints}", "--command-timeout=1s", "doctor").text))
+        doctor = (KEELCTL, f"--endpoints={endpoints}", "--command-timeout=1s", "doctor")
+        return self.wait(lambda: re.search(pattern, run(*doctor).text), describe=lambda: run(*doctor).text)
 
     def refuses(self, member, text):
         self.assertFalse(member.start())

@@ -74,6 +74,10 @@ class Examination {
     const bool is_seen = std::any_of(facts_.members.begin(), facts_.members.end(), [](const MemberFacts& member) {
       return member.id != 0 && !member.endpoint.empty();
     });
+    if (!is_seen && std::ranges::count(findings_, Severity::kProblem, &Finding::severity) == 0) {
+      Say(Severity::kProblem, "quorum", "no endpoint gives the list of members, so the cluster was not checked",
+          "see in the members' logs whether they have a leader, and ask again with the endpoints of all");
+    }
     if (!is_seen) return std::move(findings_);
     Quorum();
     RivalLeaders();

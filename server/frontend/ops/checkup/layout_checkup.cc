@@ -219,6 +219,15 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
                         "(docs/outage.md); otherwise this finding ends an hour after the start"});
     break;
   }
+  for (const MemberFacts& member : facts.members) {
+    const std::string url = InfoOf(member, "keel_second_leader_info")["url"];
+    if (url.empty()) continue;
+    findings.push_back({Severity::kProblem, "clusters",
+                        absl::StrCat("another leader of this cluster serves at ", url,
+                                     ", a former address of a member; each side takes writes that the other lacks"),
+                        "back that side up if clients have used it, then stop and disable its members (docs/outage.md, "
+                        "\"Two sides\"); this finding ends up to 30 s later"});
+  }
   if (const std::string id = RefusedMemberOf(facts); !id.empty()) {
     findings.push_back({Severity::kProblem, "clusters",
                         absl::StrCat("member ", id,
