@@ -20,6 +20,7 @@ struct Survey {
   // an address of --join, or of a member that has called.
   std::vector<std::string> silent;
   std::vector<std::string> errors;
+  std::vector<std::string> barred;  // The URLs among those at which something listens, but TLS with it fails.
 };
 
 struct StateSummary {

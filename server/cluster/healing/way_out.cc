@@ -37,6 +37,7 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
   }
   if (!absent.empty())
     remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", "), " with the latest data"));
+  for (const std::string& url : survey.barred) remedies.push_back("mend the TLS settings, which fail with " + url);
   // A member that has just joined has no list of the others yet.
   if (std::ranges::all_of(fellows.all(), [](const joining::Standing* member) { return member->members().empty(); }))
     remedies.emplace_back("bring back any other members");

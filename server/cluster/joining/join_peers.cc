@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 #include "absl/algorithm/container.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/blocking_counter.h"
 #include "base/random.h"
@@ -42,6 +43,11 @@ joining::Standing StandingOfList(const std::string& url, const peer::ListRespons
   }
   standing.set_process(standing.member_id());
   return standing;
+}
+
+// In TLS 1.3 a server refuses a certificate after the caller's handshake has ended, so only the text shows its alert.
+bool IsTlsRefusal(const absl::Status& status) {
+  return absl::IsUnauthenticated(status) || absl::StrContains(status.message(), " alert ");
 }
 
 }  // namespace
@@ -260,6 +266,7 @@ Survey JoinPeers::AskEverybody(const joining::Request& request, std::set<std::st
     if (!result.ok()) {
       (raft_callers_.contains(url) ? survey.silent : survey.errors)
           .push_back(absl::StrCat(url, ": ", result.status().message()));
+      if (IsTlsRefusal(result.status())) survey.barred.push_back(url);
     } else if (result->process() != process_ && found_at_.emplace(result->process(), url).second) {
       survey.answers.push_back(*std::move(result));
     }

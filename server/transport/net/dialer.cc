@@ -41,10 +41,6 @@ class DiallingImpl final : public Dialling, public std::enable_shared_from_this<
     asio::post(context_, [self = shared_from_this()] {
       if (self->Drop()) return;
       const Url& url = self->url_;
-      if (url.is_tls() && self->options_.tls == nullptr) {
-        return self->End(
-            absl::UnauthenticatedError("TLS is not set up here: set --peer-cert-file and --peer-key-file"));
-      }
       if (url.is_unix()) return self->Connect({Protocol::endpoint(asio::local::stream_protocol::endpoint(url.path))});
       boost::system::error_code is_name;
       const auto address = asio::ip::make_address(url.host, is_name);
@@ -108,6 +104,9 @@ class DiallingImpl final : public Dialling, public std::enable_shared_from_this<
   }
 
   void OnConnected() {
+    // This check follows the connect, so that kUnauthenticated always means that something listens.
+    if (url_.is_tls() && options_.tls == nullptr)
+      return End(absl::UnauthenticatedError("TLS is not set up here: set --peer-cert-file and --peer-key-file"));
     boost::system::error_code error;  // Unix sockets lack the option, so the error is ignored.
     socket_.set_option(asio::ip::tcp::no_delay(true), error);
     socket_.native_non_blocking(true, error);

@@ -9,7 +9,7 @@ import resource
 import shutil
 import time
 
-from harness import KEELCTL, Server, b64, introduce, run, write
+from harness import KEELCTL, Server, b64, introduce, must, run, serving, write
 from members import JoinCase, listed, lose
 
 QUICK = "--election-timeout=500", "--heartbeat-interval=50"
@@ -327,6 +327,35 @@ class ConsentTest(OutageCase):
             member.stop()
             member.launch()
         self.assertTrue(self.has(c) and self.has(c, "EARLY"))
+
+    def test_force_new_cluster_is_refused_beside_members_that_it_cannot_ask(self):
+        a, b, c = self.launch(*self.members(3, *QUICK))
+        self.put(a)
+        c.stop()
+        write("other", "the-secret-of-another-cluster\n")
+
+        def forced(*flags, **options):
+            """Returns a forced start on a copy of the third member's directory."""
+            member = Server(self, *QUICK, "--force-new-cluster", *flags, **options)
+            shutil.copytree(c.name, member.name)
+            return member
+
+        self.refuses(forced(), "TLS with it fails")
+        self.refuses(forced("--join-secret-file=other", peer_scheme="https"), "TLS with it fails")
+        unforced = forced("--force-new-cluster=false")
+        unforced.launch()
+        self.advice(f"mend the TLS settings, which fail with {a.peer_url}", unforced)
+        kill(a, b, unforced)
+        self.assertTrue(self.has(*self.launch(forced())))
+
+    def test_force_new_cluster_is_refused_beside_members_that_refuse_its_certificate(self):
+        for words in "ca", "member good", "member other":
+            must(KEELCTL, "cert", *words.split())
+        flags = *QUICK, *serving("good", "peer-"), "--peer-cert-allowed-cn=good"
+        _, _, c = self.launch(*introduce([Server(self, *flags, peer_scheme="https") for _ in range(3)]))
+        c.stop()
+        c.set(*serving("other", "peer-"), "--peer-cert-allowed-cn=good,other", "--force-new-cluster")
+        self.refuses(c, "TLS with it fails")
 
     def test_force_new_cluster_is_spent_by_a_start_whose_settings_are_refused(self):
         (a,) = self.launch(*self.static(1))
