@@ -1,8 +1,10 @@
 #include "server/upkeep/maintenance.h"
 
+#include <algorithm>
 #include <atomic>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/synchronization/mutex.h"
 #include "base/job.h"
@@ -76,12 +78,13 @@ class MaintenanceImpl final : public Maintenance {
 
   absl::Status FlushWhenDue() {
     const absl::Time now = clock_.Now();
+    NoteMoves();
     const uint64_t durable = state_.durable_applied().index;
     if (state_.applied().index <= durable) {
       last_flush_ = now;
       return absl::OkStatus();
     }
-    if (now - last_flush_ < options_.unflushed_age_max &&
+    if (moved_by_ <= durable && now - last_flush_ < options_.unflushed_age_max &&
         log_.BytesAfter(raft::Index{durable}) <= options_.unflushed_log_bytes_max) {
       return absl::OkStatus();
     }
@@ -91,6 +94,14 @@ class MaintenanceImpl final : public Maintenance {
     last_flush_ = clock_.Now();
     if (status.ok()) options_.saved(last_flush_ - now);
     return status;
+  }
+
+  // A start calls the peer URLs of the durable state, and a former URL may have passed to another cluster.
+  void NoteMoves() {
+    for (const storage::MemberRecord& member : std::exchange(members_, state_.members())) {
+      const auto present = std::ranges::find(members_, member.id, &storage::MemberRecord::id);
+      if (present != members_.end() && present->peer_urls != member.peer_urls) moved_by_ = state_.applied().index;
+    }
   }
 
   void PollAutoCompaction() {
@@ -172,6 +183,8 @@ class MaintenanceImpl final : public Maintenance {
   std::optional<command::NamespaceChange> namespace_change_;  // The one that was proposed last, until it has ended.
   std::optional<absl::Time> compacting_since_;  // The first step of the removal that is under way.
   absl::Time last_flush_;                       // Or when there last was nothing to flush.
+  std::vector<storage::MemberRecord> members_ = state_.members();
+  uint64_t moved_by_ = 0;  // No member's peer URLs have changed after this entry.
   const std::shared_ptr<Proposed> proposed_ = std::make_shared<Proposed>();
 
   Job job_{"maintenance", [this] { return Step(); }};
