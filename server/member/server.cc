@@ -746,7 +746,8 @@ class ServerImpl final : public Server {
     const auto show_advice = [this, shown = Metrics::Labels()](const std::string& obstacle) mutable {
       const Metrics::Labels advice = lookout_->advice();
       if (std::exchange(shown, advice) == advice) return;
-      for (auto* front : {&*client_front_, &*metrics_front_}) front->Refuse(obstacle, WaitingPage({}, obstacle, advice));
+      const std::string page = WaitingPage({}, obstacle, advice, SetAsideBytes(config_.data_dir));
+      for (auto* front : {&*client_front_, &*metrics_front_}) front->Refuse(obstacle, page);
     };
     opening_.emplace(root_hash_, data_.join_file.get(), &member_, &*store_, [this] { OpenToClients(); }, show_advice);
     StopLater(opening_);

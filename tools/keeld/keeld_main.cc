@@ -184,6 +184,8 @@ std::optional<Ending> RunMember(const server::Config& config, StopSignal* stop) 
 
 int Run(CommandLine line) {
   NameLimits();
+  if (const absl::Status outputs = server::CheckDrillsLogOutputs(line.config); !outputs.ok())
+    return Fail("cannot start the member", outputs);
   const absl::Status log = ConfigureLog({.level = line.config.log_level,
                                          .format = line.config.log_format,
                                          .outputs = line.config.log_outputs,
@@ -228,6 +230,7 @@ int Refuse(const absl::Status& status) {
 
 // A drill is checked on its copy, as it would be started.
 absl::Status CheckDrill(server::Config config) {
+  KEEL_RETURN_IF_ERROR(server::CheckDrillsLogOutputs(config));
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<server::DrillCopy> copy, server::DrillCopy::Make(config));
   config.data_dir = copy->data_dir();
   return server::CheckStart(std::move(config));

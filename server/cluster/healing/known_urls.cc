@@ -41,6 +41,8 @@ bool IsStraggler(const joining::Standing& own, const joining::Standing& process)
 }
 
 bool IsSecondLeader(const joining::Standing& own, const joining::Standing& process) {
+  // A wrong `member update` makes the leader's own URL a former one.
+  if (absl::c_equal(process.peer_urls(), own.peer_urls())) return false;
   return process.cluster_id() == own.cluster_id() && process.founding_id() == own.founding_id() && process.leads() &&
          absl::c_none_of(own.members(), [&process](const auto& listed) { return IsAt(listed, process); });
 }

@@ -196,7 +196,8 @@ absl::StatusOr<MemberPlan> Autopilot::Admit(const joining::Request& request, uin
     if (member.name.empty() && member.directory.id == 0) return MemberPlan{.newcomer = member.id};
     if (former != 0 || (!member.name.empty() && member.name != request.name() && !IsDead(member.id))) {
       return refuse("another member is listed at ", absl::StrJoin(urls, ","),
-                    "; correct --name, or run `keelctl member remove` for that member");
+                    "; correct --name, or run `keelctl member remove` for the member that is gone: that one, or the "
+                    "one to whose address it has moved");
     }
     if (!IsAbsent(member.id, has_address ? absl::ZeroDuration() : options_.stable)) {
       return refuse("member ", NameOrId(member), " at ", absl::StrJoin(member.peer_urls, ","),

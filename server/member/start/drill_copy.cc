@@ -8,11 +8,13 @@
 #include <vector>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "base/log.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
 #include "server/cluster/healing/decision.h"
 #include "server/member/joining/join_file.h"
 #include "server/member/joining/shorthands.h"
+#include "server/member/repair/damage_note.h"
 #include "server/member/start/cache_folder.h"
 #include "server/member/start/last_place.h"
 #include "server/member/start/mount_table.h"
@@ -152,7 +154,30 @@ absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
   KEEL_RETURN_IF_ERROR(CheckIsAtRest(source));
   if (read_starts() != starts)
     return absl::AbortedError(absl::StrCat("--drill: a member has run on ", source, " during the copy; try again"));
+  if (SetAsideBytes(source) > 0) {
+    KEEL_LOG_WARN(
+        "the drill leaves out the files named damaged-*, which may hold later writes; see \"Older copies\" in "
+        "docs/outage.md",
+        {{"source", source}});
+  }
   return copy;
+}
+
+absl::Status CheckDrillsLogOutputs(Config config) {
+  if (!config.drill) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(ExpandShorthands(&config));
+  KEEL_RETURN_IF_ERROR(config.Validate());
+  std::error_code ignored;
+  const std::string source = AbsoluteDir(std::filesystem::weakly_canonical(AbsoluteDir(config.data_dir), ignored));
+  for (const std::string& output : config.log_outputs) {
+    const bool is_file = output != "default" && output != "stderr" && output != "stdout";
+    const std::string path = std::filesystem::weakly_canonical(std::filesystem::absolute(output, ignored), ignored);
+    if (is_file && path.starts_with(source)) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("--drill only reads --data-dir, but --log-outputs names ", output, "; choose a file elsewhere"));
+    }
+  }
+  return absl::OkStatus();
 }
 
 DrillCopy::~DrillCopy() {

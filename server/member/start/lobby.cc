@@ -420,7 +420,7 @@ class Lobby {
     const bool is_new = situation.own.cluster_id() == 0 && situation.damage.empty() && situation.flags.joins;
     if (is_new) reason = absl::StrCat(kWaitsToJoin, ": ", reason);
     options_.on_wait(is_new ? absl::StrCat(kWaitsToJoin, "; its log says for what") : reason,
-                     WaitingPage(situation.own, reason, inquiry_.advice()));
+                     WaitingPage(situation.own, reason, inquiry_.advice(), SetAsideBytes(config_.data_dir)));
     refuses_clients_ = true;
     (is_new ? forming_log_ : waiting_log_).Say(detail);
     absl::SleepFor(std::clamp((Clock::Real().Now() - began_) / 20, kLobbyPauseMin, kLobbyPauseMax));

@@ -18,13 +18,15 @@ std::string GaugeLines(const char* name, bool is_set, const Metrics::Labels& lab
 
 }  // namespace
 
-std::string WaitingPage(const joining::Standing& own, const std::string& reason, const Metrics::Labels& advice) {
+std::string WaitingPage(const joining::Standing& own, const std::string& reason, const Metrics::Labels& advice,
+                        uint64_t set_aside_bytes) {
   const bool is_damaged =
       own.directory_of().empty() && (own.state() != joining::Standing::SOUND || own.log() != joining::Standing::SOUND);
   return absl::StrCat(GaugeLines("etcd_server_has_leader", false), GaugeLines("keel_member_damaged", is_damaged),
                       GaugeLines("keel_member_abstains", is_damaged),
                       GaugeLines("keel_member_waiting_info", true, {{"reason", reason}}),
-                      GaugeLines("keel_recovery_info", !advice.empty(), advice));
+                      GaugeLines("keel_recovery_info", !advice.empty(), advice),
+                      "# TYPE keel_repair_set_aside_bytes gauge\nkeel_repair_set_aside_bytes ", set_aside_bytes, "\n");
 }
 
 }  // namespace keel::server

@@ -4,7 +4,7 @@ import glob
 import re
 import shutil
 
-from harness import Server, introduce
+from harness import KEELCTL, Server, introduce, must
 from members import listed, lose
 from outage_test import QUICK, OutageCase, kill
 
@@ -58,6 +58,15 @@ class FormerMembersTest(OutageCase):
         shutil.copytree(member.name, successor.name)
         return successor
 
+    def move_all(self, members):
+        """Moves a cluster without --join, and returns its serving members."""
+        moved = [self.moved(member) for member in members]
+        for member in moved:
+            member.set("--initial-cluster=" + ",".join(f"{each.settings['name']}={each.peer_url}" for each in moved))
+        self.launch(*moved)
+        self.wait(lambda: all(each.peer_url in str(listed(lister)) for each in moved for lister in moved))
+        return moved
+
     def test_a_host_that_was_retired_by_a_copy_leaves_the_seat_to_its_successor(self):
         a, _, retired = self.launch(*self.members(3, *QUICK))
         (successor,) = self.launch(self.moved(retired))
@@ -74,6 +83,30 @@ class FormerMembersTest(OutageCase):
         self.launch(retired)
         self.advice(f"problem .* another leader of this cluster serves at {retired.peer_url}", successor)
         self.put(successor)
+
+    def test_doctor_names_a_retired_host_that_runs_as_the_same_member(self):
+        a, b, _ = members = self.launch(*self.static(3))
+        moved = self.move_all(members)
+        aliases = f"--endpoints={moved[0].url},http://localhost:{moved[0].client}"
+        must(KEELCTL, aliases, "doctor")
+        a.launch()
+        self.advice("problem .* both run as member", a, *moved)
+        self.launch(b)
+        self.advice("problem .* both run as member", a, moved[0])
+
+    def test_a_moved_cluster_outlasts_a_crash_although_its_old_flags_have_founded_another(self):
+        members = self.launch(*self.static(3))
+        self.put(members[0])
+        a, b, c = moved = self.move_all(members)
+        self.wait(lambda: all(each.metric("etcd_debugging_snap_save_total_duration_seconds_count") for each in moved))
+        for member in members:
+            member.set(f"--data-dir={member.name}.new", "--form-empty")
+        self.launch(*members)
+        kill(*moved)
+        a.launch()
+        self.says(a, "no leader yet")
+        self.launch(b, c)
+        self.assertTrue(self.has(a))
 
     def test_a_moved_member_finds_its_cluster_through_a_peer_at_another_members_address(self):
         a, b, c = self.launch(*self.static(3))

@@ -72,6 +72,13 @@ class OlderCopiesTest(OutageCase):
             a.stop()
             self.launch(a)[0].stop()
             self.assertEqual(glob.glob(f"{state}/damaged-*"), [f"{state}/damaged-1"])
+            (drill,) = self.launch(Server(self, "--drill", f"--data-dir={a.name}", *flags))
+            self.assertIn("leaves out the files named damaged-*", drill.log())
+            os.rename(f"{a.name}/log", "away")
+            a.launch()
+            self.advice("set aside, which no advice weighs", a)
+            a.stop()
+            os.rename("away", f"{a.name}/log")
             later = a.name + ".later"
             must("sh", "-c", f"cp -aL {a.name} {later} && rm -r {later}/log {later}/state && cp -a {state}/damaged-1 {later}/state")
             drill = Server(self, "--drill", f"--data-dir={later}", *flags)

@@ -66,6 +66,7 @@ class Examination {
     const bool are_several = !findings_.empty();
     for (Finding& finding : ExamineDrills(facts_)) findings_.push_back(std::move(finding));
     if (are_several) return std::move(findings_);
+    for (Finding& finding : ExamineTwins(facts_)) findings_.push_back(std::move(finding));
     Members();
     Damage();
     for (Finding& finding : ExamineFounding(facts_)) findings_.push_back(std::move(finding));
@@ -136,6 +137,12 @@ class Examination {
       const double set_aside = page.Sum("keel_repair_set_aside_bytes");
       const absl::Time repaired = absl::UnixEpoch() + absl::Seconds(page.Sum("keel_repair_last_timestamp_seconds"));
       if (!WhyWaiting(member).empty()) {
+        if (set_aside > 0) {
+          Say(Severity::kWarning, "damage",
+              absl::StrCat(Named(member), " keeps ", HumanSize(set_aside), " set aside, which no advice weighs"),
+              "if an older copy was unpacked over its directory, state/damaged-* holds later writes; read them before "
+              "you accept a loss (docs/outage.md, \"Older copies\")");
+        }
         if (page.Sum("keel_member_damaged") == 0) return;
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged, missing or unreadable data"),
             "its log names the file");
@@ -365,7 +372,8 @@ class Examination {
     ForEachStatus([&](const MemberFacts& member, const CheckedStatus& status) {
       if (status.leader == 0) {
         Say(Severity::kProblem, "leader", absl::StrCat(Named(member), " knows no leader"),
-            "check whether it reaches the others on their peer URLs");
+            "check whether it reaches the others on their peer URLs, and whether they reach it on those of `member "
+            "list`; a restart of it corrects a wrong `member update`");
       }
       leaders.insert(status.leader);
       terms.insert(status.raft_term);

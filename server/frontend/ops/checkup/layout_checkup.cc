@@ -112,6 +112,29 @@ std::vector<Finding> ExamineDrills(const ClusterFacts& facts) {
   return findings;
 }
 
+// One page has both facts, so an alias or a load balancer does not look like a second process.
+std::vector<Finding> ExamineTwins(const ClusterFacts& facts) {
+  std::map<std::string, std::map<double, std::string>> processes;  // By member id and start time.
+  for (const auto* const list : {&facts.members, &facts.other_endpoints}) {
+    for (const MemberFacts& member : *list) {
+      const std::string id = InfoOf(member, "etcd_server_id")["server_id"];
+      if (!id.empty() && member.metrics->Sum("keel_member_drills") == 0)
+        processes[id].emplace(member.metrics->Sum("process_start_time_seconds"), Named(member));
+    }
+  }
+  std::vector<Finding> findings;
+  for (const auto& [id, names] : processes) {
+    if (names.size() < 2) continue;
+    findings.push_back(
+        {Severity::kProblem, "clusters",
+         absl::StrCat(names.begin()->second, " and ", names.rbegin()->second, " both run as member ", id),
+         "ask again; if it stays so, one runs on a copy of the directory, and copies can form a second "
+         "side: back the retired one up if it serves, then stop and disable it (docs/outage.md, \"Two "
+         "sides\")"});
+  }
+  return findings;
+}
+
 std::vector<Finding> ExamineFounding(const ClusterFacts& facts) {
   std::vector<Finding> findings;
   for (const auto* const list : {&facts.members, &facts.other_endpoints}) {

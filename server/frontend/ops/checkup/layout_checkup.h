@@ -13,6 +13,9 @@ std::string WhyWaiting(const MemberFacts& member);
 // Warns of members that run with --drill.
 std::vector<Finding> ExamineDrills(const ClusterFacts& facts);
 
+// Finds two processes that run as the same member.
+std::vector<Finding> ExamineTwins(const ClusterFacts& facts);
+
 // Says why new or restored members await a founding, or their admission to one.
 std::vector<Finding> ExamineFounding(const ClusterFacts& facts);
 

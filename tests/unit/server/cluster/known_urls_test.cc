@@ -41,5 +41,22 @@ TEST(KnownUrlsTest, OnlyALeaderlessMemberOfTheSameFoundingIsAStraggler) {
   for (const joining::Standing& other : others) EXPECT_FALSE(IsStraggler(own, other));
 }
 
+TEST(KnownUrlsTest, ASecondLeaderIsAnotherProcessOfTheSameFoundingAtAnUnlistedUrl) {
+  joining::Standing own;
+  own.set_leads(true);
+  own.add_members()->add_peer_urls("mistyped");
+  joining::Standing retired = own;
+  own.add_peer_urls("new");
+  retired.add_peer_urls("old");
+  EXPECT_TRUE(IsSecondLeader(own, retired));
+  std::vector<joining::Standing> others(5, retired);
+  others[0].set_cluster_id(1);
+  others[1].set_founding_id(1);
+  others[2].set_leads(false);
+  others[3].add_peer_urls("mistyped");
+  others[4] = own;
+  for (const joining::Standing& other : others) EXPECT_FALSE(IsSecondLeader(own, other));
+}
+
 }  // namespace
 }  // namespace keel::server
