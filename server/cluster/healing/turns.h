@@ -9,13 +9,13 @@
 
 namespace keel::server {
 
-enum class Turn : uint8_t {
+enum class TurnStep : uint8_t {
   kAsk,        // Make or keep the request, and look again.
   kStandBack,  // Withdraw it in favour of a member with a lower id, and look again.
   kLeave,      // Keep it, and restart.
 };
 
 // REQUIRES: `own` has shown its value of `asks_to_leave` since before the survey began.
-Turn NextTurn(const joining::Standing& own, const Survey& survey);
+TurnStep NextTurn(const joining::Standing& own, const Survey& survey);
 
 }  // namespace keel::server

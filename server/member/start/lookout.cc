@@ -275,10 +275,10 @@ void Lookout::LookForSecondLeader() {
 
 bool Lookout::TakesTurn(joining::Standing own, const Survey& survey) {
   own.set_asks_to_leave(asks_to_leave_);
-  const Turn turn = parts_.repairer->awaits_turn() ? NextTurn(own, survey) : Turn::kAsk;
-  stands_back_ = turn == Turn::kStandBack;
-  if (turn == Turn::kLeave) parts_.repairer->Restart();
-  return turn == Turn::kLeave;
+  const TurnStep turn = parts_.repairer->awaits_turn() ? NextTurn(own, survey) : TurnStep::kAsk;
+  stands_back_ = turn == TurnStep::kStandBack;
+  if (turn == TurnStep::kLeave) parts_.repairer->Restart();
+  return turn == TurnStep::kLeave;
 }
 
 // An observer does not learn which process leads a term, so only the count of starts may show it a fork.

@@ -22,12 +22,12 @@ class TurnTaker {
 
   void Step(const std::vector<TurnTaker>& all) {
     if (has_left()) return;
-    if (turn_ == Turn::kLeave) {
+    if (turn_ == TurnStep::kLeave) {
       own_.set_waits(true);
       own_.set_asks_to_leave(false);
       own_.set_log(joining::Standing::DAMAGED);
     } else if (!survey_.has_value()) {
-      own_.set_asks_to_leave(turn_ == Turn::kAsk);
+      own_.set_asks_to_leave(turn_ == TurnStep::kAsk);
       survey_.emplace();
     } else if (survey_->answers.size() < all.size()) {
       survey_->answers.push_back(all[survey_->answers.size()].own_);
@@ -40,7 +40,7 @@ class TurnTaker {
  private:
   joining::Standing own_;
   std::optional<Survey> survey_;
-  Turn turn_ = Turn::kAsk;
+  TurnStep turn_ = TurnStep::kAsk;
 };
 
 TEST(TurnsTest, DamagedVotersLeaveUntilAQuorumIsLeftAndNoFurther) {
