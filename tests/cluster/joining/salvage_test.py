@@ -13,7 +13,12 @@ class SalvageTest(OutageCase):
     def start(self, count, *flags):
         return self.launch(*self.static(count, "--recover-file=token", *flags))
 
+    def await_lenders(self, *members):
+        """A member that starts slowly would otherwise count as lost, and the token would give its entries up."""
+        self.wait(lambda: all(member.probe("/livez") == 200 for member in members))
+
     def follow_advice(self, *members):
+        self.await_lenders(*members)
         token = self.advice(rf"write (\S+) into token of {members[0].name}", *members)[1]
         write("token", token)
 
@@ -109,6 +114,7 @@ class SalvageTest(OutageCase):
             spoil_log(member, key.encode())
         for member in members:
             member.launch()
+        self.await_lenders(*members)
         token = "none"
         for _ in members:
             token = self.advice(rf"write (?!{token[:13]})(\S+) into", *members)[1]
