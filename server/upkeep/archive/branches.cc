@@ -81,6 +81,23 @@ FileSet FindSetBackFiles(const FileList& latest_first) {
   return abandoned;
 }
 
+// Adds the files of a recovery that was given up for the side that has not skipped revisions. They may end beyond that
+// side's last entry, where nothing contradicts them. The evidence is that a quorum has confirmed that side since.
+void AddGivenUpRecovery(const FileList& latest_first, FileSet* abandoned) {
+  constexpr int64_t kRevisionsAheadMin = 100'000'000;  // Writes do not make that many while the clocks differ.
+  FileList ahead;
+  absl::Time confirmed = absl::InfinitePast();
+  for (const ArchiveFile* const file : latest_first) {
+    const Moment& last = file->header.last;
+    if (last.position.revision - latest_first.front()->header.last.position.revision >= kRevisionsAheadMin) {
+      ahead.push_back(file);
+    } else {
+      confirmed = std::max(confirmed, last.time - last.unconfirmed);
+    }
+  }
+  if (!ahead.empty() && confirmed > EndTime(ahead.back())) abandoned->insert(ahead.begin(), ahead.end());
+}
+
 // Adds the files that contradict a later one. Terms and revisions never fall along one log.
 void AddContradictedFiles(const FileList& latest_first, FileSet* abandoned) {
   const auto precedes = [](const Position& a, const Position& b) {
@@ -106,6 +123,7 @@ std::optional<History> TakeAbandonedBranch(History* history) {
   std::ranges::sort(latest_first, std::greater(),
                     [](const ArchiveFile* file) { return std::pair(EndTime(file), file->name.sequence); });
   FileSet abandoned = FindSetBackFiles(latest_first);
+  AddGivenUpRecovery(latest_first, &abandoned);
   AddContradictedFiles(latest_first, &abandoned);
   if (abandoned.empty()) return std::nullopt;
   const ArchiveFile* const last = std::ranges::max(abandoned, {}, EndTime);

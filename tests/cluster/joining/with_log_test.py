@@ -293,6 +293,21 @@ class WithLogTest(OutageCase):
         self.assertIn("restored 9 keys", restore(*self.static(1), "restore", "--from=archive", log=a.name))
         self.assertIn("later writes are left out", restore(*self.static(1), "restore", "--from=archive", log=b.name))
 
+    def test_a_restore_follows_the_kept_side_although_a_recovery_that_was_given_up_has_more_entries(self):
+        a, b, c = self.launch(*self.static(3, "--archive-dir=archive", "--archive-interval=100ms"))
+        self.archive_keys(a, [0])
+        kill(a, b, c)
+        a.set("--force-new-cluster")
+        self.launch(a)
+        for number in range(20):
+            self.put(a, f"lost{number}")
+        self.archive_keys(a, ["lost"])
+        a.stop()
+        self.launch(b, c)
+        self.archive_keys(b, [1, 2])
+        self.assertIn("abandoned", run(KEELCTL, "archive", "status", "archive").text)
+        self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=archive", log=""))
+
     def test_restore_from_takes_no_older_cluster_for_one_whose_files_are_unreadable(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
         self.archive_keys(a, [0])
