@@ -473,19 +473,12 @@ class StartRules {
       return &other != &own_ && other.log() != Standing::SOUND && other.synced_index() > own_.last_index();
     });
     if (IsForced() && further != nullptr) return TroubleOf(*further) + ", but it has had later writes";
-    if (const std::string url = BarredPeerUrl(); IsForced() && !url.empty()) {
-      return absl::StrCat("a member may run at ", url,
+    if (const std::vector<std::string> urls = BarredVoters(own_, survey_);
+        IsForced() ? !urls.empty() : IsMajorityBarred(own_, survey_)) {
+      return absl::StrCat("a member may run at ", urls.front(),
                           ", but TLS with it fails, so give this member its usual join secret or peer certificates");
     }
     return AsksToRecover() || !fellows_.CouldPassOver(*kept, own_) ? "" : kept->name() + " holds later writes";
-  }
-  // Returns the URL of another member that listens but cannot be asked, or an empty string.
-  std::string BarredPeerUrl() const {
-    for (const Standing::Member& listed : own_.members()) {
-      const auto url = absl::c_find_first_of(listed.peer_urls(), survey_.barred);
-      if (listed.id() != own_.member_id() && url != listed.peer_urls().end()) return *url;
-    }
-    return "";
   }
 
   // Returns true if the operator wants to go on with this member, and nothing better answers.

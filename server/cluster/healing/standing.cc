@@ -113,6 +113,20 @@ bool IsAt(const Standing::Member& listed, const Standing& process) {
   return absl::c_find_first_of(listed.peer_urls(), process.peer_urls()) != listed.peer_urls().end();
 }
 
+std::vector<std::string> BarredVoters(const Standing& own, const Survey& survey) {
+  std::vector<std::string> urls;
+  for (const Standing::Member& listed : own.members()) {
+    const auto url = absl::c_find_first_of(listed.peer_urls(), survey.barred);
+    if (listed.id() != own.member_id() && !listed.is_observer() && url != listed.peer_urls().end())
+      urls.push_back(*url);
+  }
+  return urls;
+}
+
+bool IsMajorityBarred(const Standing& own, const Survey& survey) {
+  return std::cmp_greater(2 * BarredVoters(own, survey).size(), own.voters_size());
+}
+
 bool AwaitsAdmission(const Standing& member) {
   return member.founding_id() == 0 && member.is_outside() && !member.is_unlisted();
 }

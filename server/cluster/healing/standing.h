@@ -23,6 +23,11 @@ struct Survey {
   std::vector<std::string> barred;  // The URLs among those at which something listens, but TLS with it fails.
 };
 
+// Returns a URL of each other voter of `own` that listens, but cannot be asked because TLS fails.
+std::vector<std::string> BarredVoters(const joining::Standing& own, const Survey& survey);
+// Returns true if those could be a serving majority.
+bool IsMajorityBarred(const joining::Standing& own, const Survey& survey);
+
 struct StateSummary {
   uint64_t applied_index = 0;
   uint64_t membership_index = 0;

@@ -37,7 +37,8 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
   }
   if (!absent.empty())
     remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", "), " with the latest data"));
-  for (const std::string& url : survey.barred) remedies.push_back("mend the TLS settings, which fail with " + url);
+  if (!survey.barred.empty())
+    remedies.push_back("mend the TLS settings, which fail with " + absl::StrJoin(survey.barred, ", "));
   // A member that has just joined has no list of the others yet.
   if (std::ranges::all_of(fellows.all(), [](const joining::Standing* member) { return member->members().empty(); }))
     remedies.emplace_back("bring back any other members");
@@ -349,6 +350,12 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
     way.finding = "a sound majority answers, but has elected no leader";
     way.advice =
         "see in the members' logs whether they reach each other both ways, and whether their disks take writes";
+  } else if (IsMajorityBarred(own, survey)) {
+    way.finding = absl::StrCat("a majority may serve at ", absl::StrJoin(BarredVoters(own, survey), ", "),
+                               ", but TLS between it and ", own.name(), " fails");
+    way.advice =
+        "give all members the same join secret, or certificates that they accept. If other programs listen there now, "
+        "stop them or block those addresses, and ask again";
   } else if (const joining::Standing* const unsettled = MemberToMend(fellows); unsettled != nullptr) {
     way.member = *unsettled;
     way.advice = absl::StrCat(

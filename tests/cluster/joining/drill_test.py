@@ -56,7 +56,8 @@ class DrillTest(OutageCase):
         check = Server(self, "--drill", f"--data-dir={a.name}", f"--advertise-client-urls={members[1].url}")
         self.assertIn("an original member has that of", run(*check.argv(), "--check").text)
         self.assertIn("needs a new --audit-log", self.refusal(a.name, f"--audit-log={a.name}.log"))
-        self.assertIn("only reads --data-dir", self.refusal(a.name, f"--log-outputs={a.name}/keel.log"))
+        for flag in "--log-outputs", "--audit-log":
+            self.assertIn("only reads --data-dir", self.refusal(a.name, f"{flag}={a.name}/keel.log"))
         self.assertFalse(os.path.exists(f"{a.name}/keel.log"))
         write("settings", "".join(f"{name}: {value}\n" for name, value in a.settings.items()))
         self.assertIn("--drill would be ignored", self.refusal(a.name, "--config-file=settings"))

@@ -342,11 +342,23 @@ class ConsentTest(OutageCase):
 
         self.refuses(forced(), "TLS with it fails")
         self.refuses(forced("--join-secret-file=other", peer_scheme="https"), "TLS with it fails")
-        unforced = forced("--force-new-cluster=false")
-        unforced.launch()
-        self.advice(f"mend the TLS settings, which fail with {a.peer_url}", unforced)
-        kill(a, b, unforced)
+        kill(a, b)
         self.assertTrue(self.has(*self.launch(forced())))
+
+    def test_a_token_is_ignored_beside_a_majority_that_cannot_be_asked(self):
+        a, b, c = self.launch(*self.members(3, *QUICK))
+        kill(a, b, c)
+        write("other", "the-secret-of-another-cluster\n")
+        a.launch()
+        c.set("--join-secret-file=other")
+        c.launch()
+        c.set(self.advice(rf"mend the TLS settings, which fail with {a.peer_url}.* (--recover=\S+)", c)[1])
+        c.stop()
+        b.launch()
+        self.ready(a, b)
+        c.launch()
+        self.says(c, "ignoring the token")
+        self.assertNotIn("--recover=", self.advice("a majority may serve at", c).string)
 
     def test_force_new_cluster_is_refused_beside_members_that_refuse_its_certificate(self):
         for words in "ca", "member good", "member other":
