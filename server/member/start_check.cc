@@ -26,6 +26,7 @@
 #include "server/member/member_tls.h"
 #include "server/member/start/last_place.h"
 #include "server/member/start/lost_identity.h"
+#include "server/member/start/mount_table.h"
 #include "server/transport/http/client_listener.h"
 #include "server/transport/net/listen_socket.h"
 #include "storage/data_dir.h"
@@ -55,11 +56,15 @@ absl::Status CheckWritable(const char* flag, const std::string& path, bool is_di
       absl::StrCat(flag, "=", path, is_directory ? " is not a directory" : " is a directory; name a file"));
 }
 
+bool IsStandardStream(const std::string& output) {
+  return output == "default" || output == "stderr" || output == "stdout";
+}
+
 absl::Status CheckPaths(const Config& config) {
   KEEL_RETURN_IF_ERROR(CheckWritable("--data-dir", config.data_dir, /*is_directory=*/true, /*makes_parents=*/true));
   KEEL_RETURN_IF_ERROR(CheckWritable("--wal-dir", config.wal_dir, /*is_directory=*/true, /*makes_parents=*/true));
   for (const std::string& output : config.log_outputs) {
-    if (output == "default" || output == "stderr" || output == "stdout") continue;
+    if (IsStandardStream(output)) continue;
     KEEL_RETURN_IF_ERROR(CheckWritable("--log-outputs", output, /*is_directory=*/false, /*makes_parents=*/true));
   }
   return CheckWritable("--audit-log", config.audit_log, /*is_directory=*/false,
@@ -178,6 +183,24 @@ absl::Status CheckStart(Config config) {
   if (storage::CanRepairCurrentFiles(config.data_dir + "/state")) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(storage::CheckStateFormat(config.data_dir + "/state"));
   return config.drill ? CheckPortsOfDrill(config) : absl::OkStatus();
+}
+
+absl::Status CheckDrillsLogOutputs(Config config) {
+  if (!config.drill) return absl::OkStatus();
+  KEEL_RETURN_IF_ERROR(ExpandShorthands(&config));
+  KEEL_RETURN_IF_ERROR(config.Validate());
+  std::error_code ignored;
+  const std::string source = AbsoluteDir(std::filesystem::weakly_canonical(AbsoluteDir(config.data_dir), ignored));
+  config.log_outputs.push_back(config.audit_log);
+  for (const std::string& output : config.log_outputs) {
+    if (output.empty() || IsStandardStream(output)) continue;
+    const std::string path = std::filesystem::weakly_canonical(std::filesystem::absolute(output, ignored), ignored);
+    if (path.starts_with(source)) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("--drill only reads --data-dir, but is to log into ", output, "; choose a file elsewhere"));
+    }
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace keel::server

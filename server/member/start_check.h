@@ -15,4 +15,7 @@ absl::Status CheckFreeDescriptors();
 // Blocks until that check passes, and logs why.
 void AwaitFreeDescriptors();
 
+// Fails if a drill would write its log into the original. It must be called before the log is opened.
+absl::Status CheckDrillsLogOutputs(Config config);
+
 }  // namespace keel::server

@@ -24,9 +24,9 @@ const joining::Standing& NewestLister(const Fellows& fellows) {
 // Lists what would end the outage without any loss.
 std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, std::vector<std::string> absent) {
   std::vector<std::string> remedies;
+  const auto& listed = NewestLister(fellows).members();
   for (const joining::Standing& other : survey.answers) {
     // A process that has lost its place says nothing about a successor of its name.
-    const auto& listed = NewestLister(fellows).members();
     const auto namesake = std::ranges::find(listed, other.name(), &joining::Standing::Member::name);
     if (other.has_former_data() && namesake != listed.end() && !IsAt(*namesake, other)) {
       std::ranges::replace(absent, other.name(), other.name() + " at " + absl::StrJoin(namesake->peer_urls(), ","));

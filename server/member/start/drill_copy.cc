@@ -163,24 +163,6 @@ absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
   return copy;
 }
 
-absl::Status CheckDrillsLogOutputs(Config config) {
-  if (!config.drill) return absl::OkStatus();
-  KEEL_RETURN_IF_ERROR(ExpandShorthands(&config));
-  KEEL_RETURN_IF_ERROR(config.Validate());
-  std::error_code ignored;
-  const std::string source = AbsoluteDir(std::filesystem::weakly_canonical(AbsoluteDir(config.data_dir), ignored));
-  config.log_outputs.push_back(config.audit_log);
-  for (const std::string& output : config.log_outputs) {
-    const bool is_file = !output.empty() && output != "default" && output != "stderr" && output != "stdout";
-    const std::string path = std::filesystem::weakly_canonical(std::filesystem::absolute(output, ignored), ignored);
-    if (is_file && path.starts_with(source)) {
-      return absl::FailedPreconditionError(
-          absl::StrCat("--drill only reads --data-dir, but is to log into ", output, "; choose a file elsewhere"));
-    }
-  }
-  return absl::OkStatus();
-}
-
 DrillCopy::~DrillCopy() {
   std::error_code ignored;
   std::filesystem::remove_all(folder_->path(), ignored);

@@ -30,7 +30,4 @@ class DrillCopy {
   const std::unique_ptr<storage::DataDir> folder_;  // Its lock lasts through the member's restarts within the process.
 };
 
-// Fails if a drill would write its log into the original. It must be called before the log is opened.
-absl::Status CheckDrillsLogOutputs(Config config);
-
 }  // namespace keel::server

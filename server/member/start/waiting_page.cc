@@ -7,13 +7,12 @@
 namespace keel::server {
 namespace {
 
-std::string GaugeLines(const char* name, bool is_set, const Metrics::Labels& labels = {}) {
+std::string GaugeLines(const char* name, uint64_t value, const Metrics::Labels& labels = {}) {
   const std::string pairs = absl::StrJoin(labels, ",", [](std::string* out, const auto& label) {
     absl::StrAppend(out, label.first, "=\"",
                     absl::StrReplaceAll(label.second, {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}}), "\"");
   });
-  return absl::StrCat("# TYPE ", name, " gauge\n", name, labels.empty() ? "" : "{" + pairs + "}",
-                      is_set ? " 1\n" : " 0\n");
+  return absl::StrCat("# TYPE ", name, " gauge\n", name, labels.empty() ? "" : "{" + pairs + "}", " ", value, "\n");
 }
 
 }  // namespace
@@ -22,11 +21,11 @@ std::string WaitingPage(const joining::Standing& own, const std::string& reason,
                         uint64_t set_aside_bytes) {
   const bool is_damaged =
       own.directory_of().empty() && (own.state() != joining::Standing::SOUND || own.log() != joining::Standing::SOUND);
-  return absl::StrCat(GaugeLines("etcd_server_has_leader", false), GaugeLines("keel_member_damaged", is_damaged),
+  return absl::StrCat(GaugeLines("etcd_server_has_leader", 0), GaugeLines("keel_member_damaged", is_damaged),
                       GaugeLines("keel_member_abstains", is_damaged),
-                      GaugeLines("keel_member_waiting_info", true, {{"reason", reason}}),
+                      GaugeLines("keel_member_waiting_info", 1, {{"reason", reason}}),
                       GaugeLines("keel_recovery_info", !advice.empty(), advice),
-                      "# TYPE keel_repair_set_aside_bytes gauge\nkeel_repair_set_aside_bytes ", set_aside_bytes, "\n");
+                      GaugeLines("keel_repair_set_aside_bytes", set_aside_bytes));
 }
 
 }  // namespace keel::server
