@@ -87,7 +87,7 @@ class SalvageTest(OutageCase):
         os.rename("archive", "behind")
         shutil.copytree(f"{a.name}/state", "state")
         self.put(*self.launch(a))
-        kill(a)
+        a.stop()  # A kill could come before it has noted that the new term is committed, which links it to the gap.
         shutil.rmtree(f"{a.name}/state")
         os.rename("state", f"{a.name}/state")
         spoil_log(a, b"EARLY")
