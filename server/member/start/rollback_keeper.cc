@@ -50,6 +50,12 @@ absl::Duration DefaultGrace(const storage::StateStore& state, const absl::Status
   return std::clamp(longest, kDefaultGraceMin, kDefaultGraceMax);
 }
 
+// Returns true if `done` has been applied since `asked` was proposed, and has had its effects.
+bool Covers(const joining::Rollback& done, const joining::Rollback& asked) {
+  return done.index() > asked.index() && done.revision() >= asked.revision() &&
+         (!done.is_unasked() || asked.is_unasked());
+}
+
 }  // namespace
 
 RollbackKeeper::RollbackKeeper(std::optional<absl::Duration> grace, JoinFile* file)
@@ -109,6 +115,8 @@ bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
   const joining::Rollback last = LayoutOf(state).rollback();
   // A migration has served no client, and must keep the revisions of its source.
   if ((last.index() != 0 && (owed.id() == 0 || owed.id() == last.id())) || IsMigrating(MigrationOf(state))) return true;
+  // Two members that each owe one would otherwise replace each other's rollback for ever.
+  if (first_proposal_.has_value() && Covers(last, *first_proposal_)) return true;
   const std::vector<storage::MemberRecord> members = state.members();
   const auto own = std::ranges::find(members, member_->member_id, &storage::MemberRecord::id);
   if (own == members.end() || own->directory.starts < starts_) return false;  // Its version is not recorded yet.
@@ -133,6 +141,7 @@ bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
   if (!proposed_grace_.has_value()) proposed_grace_ = DefaultGrace(state, LongestLockTtl(*store_, layers_));
   rollback.set_grace_millis(absl::ToInt64Milliseconds(*proposed_grace_));
   if (owed.advances_revision()) rollback.set_revision(UnusedRevision(state.current_revision().value()));
+  if (!first_proposal_.has_value()) first_proposal_ = rollback;
   Propose(change);
   return false;
 }

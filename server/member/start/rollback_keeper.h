@@ -42,6 +42,7 @@ class RollbackKeeper {
   // Only the job uses these.
   bool owes_;
   std::optional<absl::Duration> proposed_grace_ = grace_;
+  std::optional<joining::Rollback> first_proposal_;
   std::weak_ptr<bool> proposal_;  // It expires when the last proposal has been answered.
   uint64_t timed_index_ = 0;
   absl::Time held_back_at_ = absl::InfiniteFuture();  // An older member has kept the rollback back since then.
