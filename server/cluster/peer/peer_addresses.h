@@ -15,6 +15,8 @@ struct PeerAddresses {
   std::vector<Url> hints;     // The URLs from this process's flags. They are dropped once the peer connects.
   // The peer's URLs according to a third member. Newer URLs from the peer or the member list clear them.
   std::vector<Url> reported;
+  // This member has changed to TLS. The peer may have done so too, and then neither could tell the other.
+  bool tries_tls = false;
 
   // Records URLs that another member reported. Drops plain-text URLs if the peer is listed only with TLS.
   void Report(std::vector<Url> urls) {
@@ -26,13 +28,19 @@ struct PeerAddresses {
 
   // Returns all URLs without duplicates, starting with those most likely to work.
   std::vector<Url> All() const {
+    const std::vector<Url> guessed = tries_tls ? WithTls(listed) : std::vector<Url>();
     std::vector<Url> all;
-    for (const std::vector<Url>* urls : {&moved_to, &listed, &reported, &hints}) {
+    for (const std::vector<Url>* urls : {&moved_to, &listed, &reported, &hints, &guessed}) {
       for (const Url& url : *urls) {
         if (std::find(all.begin(), all.end(), url) == all.end()) all.push_back(url);
       }
     }
     return all;
+  }
+
+  static std::vector<Url> WithTls(std::vector<Url> urls) {
+    for (Url& url : urls) url.scheme = url.is_unix() ? Url::Scheme::kUnixs : Url::Scheme::kHttps;
+    return urls;
   }
 };
 

@@ -455,6 +455,7 @@ class PeerNetworkImpl final : public PeerNetwork {
   void Add(const PeerAddress& peer, uint64_t expected) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     if (peers_.contains(peer.id) || peer.urls.empty()) return;
     Peer added{.addresses = {.moved_to = {}, .listed = peer.urls, .hints = {}}, .expected = expected};
+    added.addresses.tries_tls = options_.tls.server != nullptr;
     for (const PeerAddress& hint : options_.hints) {
       if (hint.id == peer.id) added.addresses.hints = hint.urls;
     }

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <signal.h>
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
@@ -36,10 +37,33 @@ class PlainToTlsTest : public ClusterTest {
   std::string SecureUrl(int member) const {
     return absl::StrReplaceAll(cluster_->peer_url(member), {{"http://", "https://"}});
   }
-  void Restart(int member, const std::vector<std::string>& flags) {
-    cluster_->SetFlags(member, flags);
+  std::vector<std::string> SecureFlags(int member) const {
+    std::vector<std::string> flags = Files(member);
+    flags.push_back("--listen-peer-urls=" + SecureUrl(member));
+    flags.push_back("--initial-advertise-peer-urls=" + SecureUrl(member));
+    return flags;
+  }
+  void StartWithCertificates() {
+    StartCluster();
+    Cert({"ca"});
+    for (int i = 0; i < cluster_->size(); ++i) Cert({"member", cluster_->name(i)});
+  }
+  void Stop(int member) {
     cluster_->Signal(member, SIGTERM);
     cluster_->process(member).Wait(absl::Seconds(30));
+  }
+  // The member list must switch to the https URLs without a `member update`.
+  void AwaitSecureUrls(Client& client) {
+    const auto is_secure = [](const auto& member) { return member.peer_urls.front().starts_with("https://"); };
+    const auto are_all_secure = [&] {
+      const auto list = client.cluster().List();
+      return list.ok() && std::ranges::all_of(list->members, is_secure);
+    };
+    ASSERT_TRUE(Eventually(are_all_secure, absl::Seconds(60))) << cluster_->LogTails();
+  }
+  void Restart(int member, const std::vector<std::string>& flags) {
+    cluster_->SetFlags(member, flags);
+    Stop(member);
     ASSERT_TRUE(cluster_->Start(member).ok());
     ASSERT_TRUE(Healthy(member, absl::Seconds(60))) << cluster_->LogTails();
   }
@@ -48,9 +72,7 @@ class PlainToTlsTest : public ClusterTest {
 };
 
 TEST_F(PlainToTlsTest, MembersChangeOneAfterTheOther) {
-  StartCluster();
-  Cert({"ca"});
-  for (int i = 0; i < cluster_->size(); ++i) Cert({"member", cluster_->name(i)});
+  StartWithCertificates();
   std::vector<std::string> endpoints;
   endpoints.reserve(cluster_->size());
   for (int i = 0; i < cluster_->size(); ++i) endpoints.push_back(cluster_->endpoint(i));
@@ -60,27 +82,34 @@ TEST_F(PlainToTlsTest, MembersChangeOneAfterTheOther) {
 
   for (int i = 0; i < cluster_->size(); ++i) Restart(i, Files(i));
   for (int i = 0; i < cluster_->size(); ++i) {
-    std::vector<std::string> flags = Files(i);
-    flags.push_back("--listen-peer-urls=" + SecureUrl(i));
-    flags.push_back("--initial-advertise-peer-urls=" + SecureUrl(i));
-    Restart(i, flags);
+    Restart(i, SecureFlags(i));
     ASSERT_TRUE(writers.AwaitMore(20)) << cluster_->LogTails();
   }
   writers.Stop();
   ExpectAllPresent(**client, writers.acknowledged());
+  AwaitSecureUrls(**client);
+}
 
-  // The member list must switch to the https URLs without a `member update`.
-  const absl::Time deadline = absl::Now() + absl::Seconds(60);
-  size_t secure = 0;
-  while (secure < endpoints.size()) {
-    ASSERT_LT(absl::Now(), deadline) << cluster_->LogTails();
-    const auto members = (*client)->cluster().List();
-    secure = 0;
-    if (!members.ok()) continue;
-    for (const auto& member : members->members) {
-      if (member.peer_urls.front().rfind("https://", 0) == 0) ++secure;
-    }
+// The same happens if a member is restarted before the others' new URLs have reached its list.
+TEST_F(PlainToTlsTest, AMemberThatHasMissedTheOthersChangeFindsThem) {
+  StartWithCertificates();
+  for (int i = 0; i < cluster_->size(); ++i) Restart(i, Files(i));
+  Stop(2);
+  for (int i = 0; i < 2; ++i) Restart(i, SecureFlags(i));
+  cluster_->SetFlags(2, SecureFlags(2));
+  ASSERT_TRUE(cluster_->Start(2).ok());
+  ASSERT_TRUE(Healthy(2, absl::Seconds(60))) << cluster_->LogTails();
+  AwaitSecureUrls(*Connect());
+}
+
+TEST_F(PlainToTlsTest, AllMembersChangeAtOnce) {
+  StartWithCertificates();
+  for (int i = 0; i < cluster_->size(); ++i) Stop(i);
+  for (int i = 0; i < cluster_->size(); ++i) {
+    cluster_->SetFlags(i, SecureFlags(i));
+    ASSERT_TRUE(cluster_->Start(i).ok());
   }
+  AwaitSecureUrls(*Connect());
 }
 
 }  // namespace
