@@ -12,6 +12,28 @@ namespace {
 
 constexpr size_t kLoanChunkBytes = 3U << 20;
 constexpr int kLoansQueuedMax = 8;
+constexpr int kRunsPerLoanMax = 256;
+
+std::optional<raft::Term> TermBefore(const joining::LendResponse& response) {
+  return response.has_term_before() ? std::optional(raft::Term(response.term_before())) : std::nullopt;
+}
+
+// Returns the run that begins with `response`, which is the answer to `request`.
+absl::StatusOr<storage::LogRun> BorrowRun(joining::LendRequest request, joining::LendResponse response, LendCall ask) {
+  storage::LogRun run{.before = raft::Index(request.after()), .term_before = TermBefore(response)};
+  while (!response.entries().empty() && TermBefore(response) == run.TermAt(run.last())) {
+    for (const std::string& bytes : response.entries()) {
+      raftpb::Entry encoded;
+      if (!encoded.ParseFromString(bytes)) encoded.Clear();
+      KEEL_ASSIGN_OR_RETURN(raft::Entry entry, raft::DecodeEntry(std::move(encoded)));
+      if (!run.Append(std::move(entry))) return absl::InvalidArgumentError("the lent entries do not form a log");
+    }
+    if (run.last().value() >= request.through()) break;
+    request.set_after(run.last().value());
+    KEEL_ASSIGN_OR_RETURN(response, ask(request));
+  }
+  return run;
+}
 
 }  // namespace
 
@@ -40,6 +62,10 @@ absl::StatusOr<joining::LendResponse> EntryLender::Serve(const joining::LendRequ
   KEEL_ASSIGN_OR_RETURN(const std::vector<storage::LogRun> runs,
                         storage::ReadLogRuns(storage::Disk::Real(), log_dir_, after, raft::Index(request.through())));
   joining::LendResponse response;
+  for (const storage::LogRun& each : runs) {
+    if (each.before > after && (response.resumes_after() == 0 || each.before.value() < response.resumes_after()))
+      response.set_resumes_after(each.before.value());
+  }
   const auto run = std::find_if(runs.rbegin(), runs.rend(), [after](const auto& each) { return each.before == after; });
   if (run == runs.rend()) return response;
   if (const std::optional<raft::Term> term = run->term_before; term.has_value())
@@ -55,29 +81,22 @@ absl::StatusOr<joining::LendResponse> EntryLender::Serve(const joining::LendRequ
   return response;
 }
 
-absl::StatusOr<storage::LogRun> BorrowEntries(
-    const joining::Standing& own, const LogSalvage& salvage,
-    absl::FunctionRef<absl::StatusOr<joining::LendResponse>(const joining::LendRequest&)> ask) {
-  storage::LogRun run{.before = salvage.wanted_after, .term_before = std::nullopt};
+absl::StatusOr<std::vector<storage::LogRun>> BorrowEntries(const joining::Standing& own, const LogSalvage& salvage,
+                                                           LendCall ask) {
   joining::LendRequest request;
   request.set_cluster_id(own.cluster_id());
   request.set_founding_id(own.founding_id());
+  request.set_after(salvage.wanted_after.value());
   request.set_through(salvage.wanted_through.value());
-  while (run.last() < salvage.wanted_through) {
-    request.set_after(run.last().value());
-    KEEL_ASSIGN_OR_RETURN(const joining::LendResponse response, ask(request));
-    const auto term_before =
-        response.has_term_before() ? std::optional(raft::Term(response.term_before())) : std::nullopt;
-    if (run.entries.empty()) run.term_before = term_before;
-    if (response.entries().empty() || term_before != run.TermAt(run.last())) break;
-    for (const std::string& bytes : response.entries()) {
-      raftpb::Entry encoded;
-      if (!encoded.ParseFromString(bytes)) encoded.Clear();
-      KEEL_ASSIGN_OR_RETURN(raft::Entry entry, raft::DecodeEntry(std::move(encoded)));
-      if (!run.Append(std::move(entry))) return absl::InvalidArgumentError("the lent entries do not form a log");
-    }
+  std::vector<storage::LogRun> runs;
+  for (int count = 0; count < kRunsPerLoanMax; ++count) {
+    KEEL_ASSIGN_OR_RETURN(const joining::LendResponse first, ask(request));
+    KEEL_ASSIGN_OR_RETURN(storage::LogRun run, BorrowRun(request, first, ask));
+    if (!run.entries.empty()) runs.push_back(std::move(run));
+    if (first.resumes_after() <= request.after()) break;
+    request.set_after(first.resumes_after());
   }
-  return run;
+  return runs;
 }
 
 }  // namespace keel::server

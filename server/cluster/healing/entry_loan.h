@@ -6,6 +6,7 @@
 #include <atomic>
 #include <functional>
 #include <string>
+#include <vector>
 #include "absl/functional/function_ref.h"
 #include "base/run_queue.h"
 #include "server/cluster/healing/log_salvage.h"
@@ -32,9 +33,10 @@ class EntryLender {
   RunQueue queue_{"entry-loan"};
 };
 
-// Returns as many of the entries that `salvage` wants as one lender has. `ask` makes one call.
-absl::StatusOr<storage::LogRun> BorrowEntries(
-    const joining::Standing& own, const LogSalvage& salvage,
-    absl::FunctionRef<absl::StatusOr<joining::LendResponse>(const joining::LendRequest&)> ask);
+using LendCall = absl::FunctionRef<absl::StatusOr<joining::LendResponse>(const joining::LendRequest&)>;
+
+// Returns as many of the entries that `salvage` wants as one lender has, whose log may be damaged too. No run is empty.
+absl::StatusOr<std::vector<storage::LogRun>> BorrowEntries(const joining::Standing& own, const LogSalvage& salvage,
+                                                           LendCall ask);
 
 }  // namespace keel::server

@@ -167,13 +167,13 @@ class Lobby {
       const std::string question = absl::StrCat(lender->process(), "/", lender->last_index(), "/",
                                                 salvage.wanted_after.value(), "/", salvage.wanted_through.value());
       if (lender == &own || lender->directory_id() == 0 || borrowed_for_[lender->member_id()] == question) return false;
-      const absl::StatusOr<storage::LogRun> run = BorrowEntries(own, salvage, [&](const joining::LendRequest& request) {
+      const auto runs = BorrowEntries(own, salvage, [&](const joining::LendRequest& request) {
         return inquiry_.peers().Lend(lender->process(), request);
       });
-      if (run.ok()) borrowed_for_[lender->member_id()] = question;
-      if (!run.ok() || run->entries.empty()) return false;
-      data_.AddBorrowed(lender->member_id(), *run);
-      return true;
+      if (!runs.ok()) return false;
+      borrowed_for_[lender->member_id()] = question;
+      for (const storage::LogRun& run : *runs) data_.AddBorrowed(lender->member_id(), run);
+      return !runs->empty();
     });
   }
 

@@ -109,8 +109,9 @@ class SalvageTest(OutageCase):
         keys = "FIRST", "SECOND", "THIRD", "FOURTH", "kept"
         for key in keys:
             self.put(members[0], key)
-        self.assertTrue(all(self.has(member) for member in members))  # Both know that the entries are committed.
         kill(*members)
+        for member in members:
+            os.remove(f"{member.name}/APPLIED")  # A crash can come before a member has noted its commits.
         for member, key in zip(members * 2, keys):
             spoil_log(member, key.encode())
         for member in members:
