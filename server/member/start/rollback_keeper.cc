@@ -4,6 +4,7 @@
 #include "absl/time/clock.h"
 #include "base/log.h"
 #include "server/cluster/joining/layout.h"
+#include "server/member/start/rollback_rules.h"
 #include "server/recipes/holders/queue_locks.h"
 #include "server/store/apply/migration_state.h"
 #include "server/store/apply/rollback.h"
@@ -48,12 +49,6 @@ absl::Duration DefaultGrace(const storage::StateStore& state, const absl::Status
                   {{"ttl", absl::FormatDuration(longest)}, {"lock-grace", absl::FormatDuration(kDefaultGraceMax)}});
   }
   return std::clamp(longest, kDefaultGraceMin, kDefaultGraceMax);
-}
-
-// Returns true if `done` has been applied since `asked` was proposed, and has had its effects.
-bool Covers(const joining::Rollback& done, const joining::Rollback& asked) {
-  return done.index() > asked.index() && done.revision() >= asked.revision() &&
-         (!done.is_unasked() || asked.is_unasked());
 }
 
 }  // namespace
@@ -114,9 +109,7 @@ bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
   const uint64_t applied = state.applied().index;  // It is read first, so that apply notices a rollback in between.
   const joining::Rollback last = LayoutOf(state).rollback();
   // A migration has served no client, and must keep the revisions of its source.
-  if ((last.index() != 0 && (owed.id() == 0 || owed.id() == last.id())) || IsMigrating(MigrationOf(state))) return true;
-  // Two members that each owe one would otherwise replace each other's rollback for ever.
-  if (first_proposal_.has_value() && Covers(last, *first_proposal_)) return true;
+  if (IsMigrating(MigrationOf(state)) || IsRollbackDone(owed, first_proposal_, last)) return true;
   const std::vector<storage::MemberRecord> members = state.members();
   const auto own = std::ranges::find(members, member_->member_id, &storage::MemberRecord::id);
   if (own == members.end() || own->directory.starts < starts_) return false;  // Its version is not recorded yet.
