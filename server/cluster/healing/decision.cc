@@ -161,7 +161,8 @@ class StartRules {
     if (!now_.former_peers.empty()) {
       return {kWait, absl::StrCat("the data directory is empty, but this member has served with ",
                                   absl::StrJoin(now_.former_peers, ", "),
-                                  "; start them, or restart this member with --form-empty if they are gone for good")};
+                                  ", which its flags omit; to return to that cluster, start those and replace this "
+                                  "member (docs/membership.md), or restart it with --form-empty to begin a new one")};
     }
     if (now_.reads_archive && !HasWaited()) return {kWait, "looking for an earlier cluster in the archive"};
     const bool peer_has_archive =

@@ -133,7 +133,9 @@ std::set<std::string> FormerPeers(const Config& config) {
   std::optional<VolumeNote> note = ReadVolumeNote(config);
   if (!note.has_value() || HasFreshConsent(config, *note)) return {};
   const uint64_t flags_id = ComputeIds(config).cluster_id;
-  if (config.join.empty() && flags_id != note->cluster_id && flags_id != note->flags_id) return {};
+  // A list of several members describes another cluster on purpose. Flags that name only this one may be incomplete.
+  const bool names_others = config.join.empty() && config.initial_cluster.size() > 1;
+  if (names_others && flags_id != note->cluster_id && flags_id != note->flags_id) return {};
   for (const InitialMember& initial : config.initial_cluster) note->members.erase(initial.name);
   return MembersThatMayHaveData(*note);
 }

@@ -233,6 +233,18 @@ class FirstMemberTest(OutageCase):
         lose(b)
         self.assertFalse(self.has(a))
 
+    def test_a_member_whose_list_is_left_out_founds_nothing_unasked(self):
+        a, b, c = self.launch(*self.static(3))
+        self.put(a)
+        a.stop()
+        kill(b, c)
+        lose(a)
+        del a.settings["initial-cluster"]
+        a.launch()
+        self.says(a, f"has served with {', '.join(sorted([b.name, c.name]))}, which its flags omit")
+        restart(a, "--form-empty")
+        self.assertFalse(self.has(a))
+
     def test_it_founds_no_second_cluster_after_its_removal(self):
         (a,) = self.launch(*self.static(1))
         flags = a.settings["initial-cluster"]
