@@ -91,6 +91,10 @@ std::optional<std::string> WhyNotBeginRestore(const Situation& now, const Survey
                         " has other data, and may hold later writes; choose the data to keep, and stop the members "
                         "that lack it (docs/outage.md, step 4)");
   }
+  if (!survey.barred.empty()) {
+    return absl::StrCat("this member has been restored, but one with later writes may run at ", survey.barred.front(),
+                        ", where TLS fails; give all members the same join secret or authority, or stop that one");
+  }
   if (!HasSilentPeer(survey)) return std::nullopt;
   if (now.record.has_met_former_leader()) return AskForToken(now);
   if (now.record.has_met_former_data() && now.waited - now.other_data_at < kTimeoutsForRestart) return kMayBeRestarting;

@@ -2,7 +2,7 @@
 
 import shutil
 
-from harness import KEELCTL, must
+from harness import AUTHORITY, KEELCTL, LOOPBACK, Server, certify, introduce, must, serving
 from members import lose
 from outage_test import QUICK, OutageCase, kill, set_aside
 from with_log_test import founding_flags
@@ -95,6 +95,20 @@ class UnevenRestoreTest(OutageCase):
         self.launch(b, c)
         self.wait(lambda: b.ctl("member", "remove", a.name).returncode == 0)
         self.ready(a)
+
+    def test_a_member_that_was_restored_alone_waits_while_tls_fails_with_the_others(self):
+        certify("ca", AUTHORITY, by="ca")
+        certify("stranger", AUTHORITY, by="stranger")
+        certify("good", LOOPBACK)
+        certify("wrong", LOOPBACK, by="stranger")
+        a, b, c = self.launch(*introduce([Server(self, *QUICK, *serving("good", "peer-"), peer_scheme="https") for _ in range(3)]))
+        self.back_up(a)
+        a.stop()
+        a.set(*serving("wrong", "peer-"), "--peer-trusted-ca-file=stranger.crt")
+        restore(a, "older", alone=True)
+        self.says(a, "where TLS fails")
+        kill(b, c)
+        self.assertTrue(self.has(a, "early"))
 
     def test_restored_members_remember_that_the_former_cluster_has_served(self):
         a, b, c = self.launch(*self.static(3))
