@@ -1,8 +1,12 @@
 #include "server/upkeep/archive/branches.h"
 
 #include <algorithm>
+#include <cstdlib>
+#include <functional>
+#include <iterator>
 #include <map>
 #include <set>
+#include <string>
 #include <tuple>
 
 namespace keel::server::archive {
@@ -12,8 +16,22 @@ using FileList = std::vector<const ArchiveFile*>;
 using FileSet = std::set<const ArchiveFile*>;
 
 constexpr int kAbandonedBranchesMax = 16;
+// A recovery or an accepted loss skips revisions. One piece never has this many writes.
+constexpr int64_t kSkippedRevisionsMin = 1'000'000;
+constexpr absl::Duration kContestedFor = absl::Hours(24);
 
 absl::Time EndTime(const ArchiveFile* file) { return file->header.last.time; }
+uint64_t FirstIndex(const ArchiveFile* file) { return file->header.first.position.index; }
+uint64_t EndTerm(const ArchiveFile* file) { return file->header.last.position.term; }
+uint64_t EndIndex(const ArchiveFile* file) { return file->header.last.position.index; }
+int64_t EndRevision(const ArchiveFile* file) { return file->header.last.position.revision; }
+bool HasSkip(const ArchiveFile* file) {
+  return EndRevision(file) - file->header.first.position.revision >= kSkippedRevisionsMin;
+}
+// Returns when the writer was last up to date with a quorum, by its own clock.
+absl::Time ServedTime(const ArchiveFile* file) {
+  return EndTime(file) - std::max(file->header.last.unconfirmed - kUpToDate, absl::ZeroDuration());
+}
 
 // Returns the earliest moment at which two of a directory's pieces begin. The directory has been set back to there.
 const Moment* FindBranchPoint(const FileList& own) {
@@ -81,21 +99,73 @@ FileSet FindSetBackFiles(const FileList& latest_first) {
   return abandoned;
 }
 
-// Adds the files of a recovery that was given up for the side that has not skipped revisions. They may end beyond that
-// side's last entry, where nothing contradicts them. The evidence is that a quorum has confirmed that side since.
-void AddGivenUpRecovery(const FileList& latest_first, FileSet* abandoned) {
-  constexpr int64_t kRevisionsAheadMin = 100'000'000;  // Writes do not make that many while the clocks differ.
-  FileList ahead;
-  absl::Time confirmed = absl::InfinitePast();
-  for (const ArchiveFile* const file : latest_first) {
-    const Moment& last = file->header.last;
-    if (last.position.revision - latest_first.front()->header.last.position.revision >= kRevisionsAheadMin) {
-      ahead.push_back(file);
-    } else {
-      confirmed = std::max(confirmed, last.time - last.unconfirmed);
+// A side begins before its skip, possibly in an earlier piece: with an election, and in a recovery with the removal of
+// the other members one term earlier.
+bool LeadsToSkip(const ArchiveFile* file, const ArchiveFile* skip) {
+  if (file->name.directory_id != skip->name.directory_id) return false;
+  const bool is_alone = file->header.origin.member_directories.size() == 1;
+  return EndTerm(file) + (is_alone ? 1 : 0) >= EndTerm(skip);
+}
+
+// Sorts the files around a point at which revisions were skipped into the side that has skipped and the rest.
+class Skip {
+ public:
+  // REQUIRES: `after` is not empty.
+  Skip(const FileList& before, const FileList& after)
+      : side_(after),
+        time_(EndTime(std::ranges::min(after, {}, EndTime))),
+        index_(EndIndex(std::ranges::min(after, {}, EndIndex))) {
+    FileList skips;
+    std::ranges::copy_if(after, std::back_inserter(skips), HasSkip);
+    for (const ArchiveFile* const file : before)
+      (std::ranges::any_of(skips, std::bind_front(LeadsToSkip, file)) ? side_ : rest_).push_back(file);
+    shared_index_ = FirstIndex(std::ranges::min(side_, {}, FirstIndex));
+    for (const ArchiveFile* const file : rest_) {
+      if (HasServedOn(file)) rivals_.insert(file->name.directory_id);
     }
   }
-  if (!ahead.empty() && confirmed > EndTime(ahead.back())) abandoned->insert(ahead.begin(), ahead.end());
+
+  const FileList& side() const { return side_; }
+  bool has_rival() const { return !rivals_.empty(); }
+
+  // Returns the files that have entries which the skipping side lacks, or may lack.
+  FileList LeftBehind() const {
+    FileList left;
+    std::ranges::copy_if(rest_, std::back_inserter(left), [this](const ArchiveFile* file) {
+      const bool is_rivals = rivals_.contains(file->name.directory_id) && FirstIndex(file) >= shared_index_;
+      return EndIndex(file) >= index_ || HasServedOn(file) || (is_rivals && EndIndex(file) > shared_index_);
+    });
+    return left;
+  }
+
+ private:
+  // The time alone proves nothing, because the writer's clock may be ahead.
+  bool HasServedOn(const ArchiveFile* file) const { return EndIndex(file) > shared_index_ && ServedTime(file) > time_; }
+
+  FileList side_;
+  FileList rest_;
+  const absl::Time time_;  // The skip is no later than these two.
+  const uint64_t index_;
+  uint64_t shared_index_ = 0;
+  std::set<uint64_t> rivals_;  // These directories have served on without the skip.
+};
+
+// Adds the files across the skips next to the `newest` file. The contradictions do not show them all: one side may end
+// beyond the other one's last entry, or within the piece that has the skip.
+void AddSideAcrossSkip(FileList files, const ArchiveFile* newest, FileSet* abandoned) {
+  std::ranges::sort(files, {}, EndRevision);
+  const auto skips = [](const ArchiveFile* a, const ArchiveFile* b) {
+    return std::abs(EndRevision(a) - EndRevision(b)) >= kSkippedRevisionsMin;
+  };
+  const auto own = std::ranges::find(files, newest);
+  if (const auto last = std::adjacent_find(own, files.end(), skips); last != files.end()) {
+    const Skip later({files.begin(), last + 1}, {last + 1, files.end()});
+    if (later.has_rival()) abandoned->insert(later.side().begin(), later.side().end());
+  }
+  const auto first = std::adjacent_find(std::make_reverse_iterator(own + 1), files.rend(), skips);
+  if (first == files.rend()) return;
+  const FileList left = Skip({files.begin(), first.base() - 1}, {first.base() - 1, own + 1}).LeftBehind();
+  abandoned->insert(left.begin(), left.end());
 }
 
 // Adds the files that contradict a later one. Terms and revisions never fall along one log.
@@ -115,23 +185,85 @@ void AddContradictedFiles(const FileList& latest_first, FileSet* abandoned) {
   }
 }
 
-std::optional<History> TakeAbandonedBranch(History* history) {
-  FileList latest_first;
-  for (const ArchiveFile& file : history->files) {
-    if (file.is_usable()) latest_first.push_back(&file);
+// Adds the files that do not belong to the side of the first one that is left.
+void AddOtherSide(FileList latest_first, FileSet* abandoned) {
+  std::erase_if(latest_first, [abandoned](const ArchiveFile* file) { return abandoned->contains(file); });
+  if (latest_first.empty()) return;
+  AddSideAcrossSkip(latest_first, latest_first.front(), abandoned);
+  AddContradictedFiles(latest_first, abandoned);
+}
+
+// Returns the abandoned files and those that lead to them. The kept side may have written at the same time.
+FileSet FilesOfBranch(FileList latest_first, const FileSet& abandoned) {
+  const absl::Time end = EndTime(std::ranges::max(abandoned, {}, EndTime));
+  std::erase_if(latest_first, [end](const ArchiveFile* file) { return EndTime(file) > end; });
+  const auto own = std::ranges::find_if(latest_first, [&abandoned](auto* file) { return abandoned.contains(file); });
+  std::rotate(latest_first.begin(), own, own + 1);
+  FileSet foreign;
+  AddOtherSide(latest_first, &foreign);
+  std::erase_if(latest_first, [&](auto* file) { return foreign.contains(file) && !abandoned.contains(file); });
+  return {latest_first.begin(), latest_first.end()};
+}
+
+FileList UsableFilesOf(const History& history) {
+  FileList files;
+  for (const ArchiveFile& file : history.files) {
+    if (file.is_usable()) files.push_back(&file);
   }
+  return files;
+}
+
+// Returns true if the clocks have chosen between sides that seem to have served at once. Either they have, or the
+// clocks disagree. A side that has gone on alone for long enough is beyond doubt.
+bool IsContested(const History& history, const History& branch) {
+  const FileList kept = UsableFilesOf(history);
+  std::set<std::string> names;
+  for (const ArchiveFile* const file : kept) names.insert(file->name.ToString());
+  FileList left = UsableFilesOf(branch);
+  std::erase_if(left, [&names](const ArchiveFile* file) { return names.contains(file->name.ToString()); });
+  if (left.empty()) return false;
+  const ArchiveFile* const first = std::ranges::min(left, {}, EndTime);
+  const Position& shared = std::ranges::min(left, {}, FirstIndex)->header.first.position;
+  const absl::Time ended = ServedTime(std::ranges::max(left, {}, ServedTime));
+  const auto is_beyond = [first](auto* file) { return EndRevision(file) - EndRevision(first) >= kSkippedRevisionsMin; };
+  const bool has_skipped = std::ranges::any_of(kept, is_beyond);
+  const bool is_recovery = std::ranges::any_of(left, HasSkip);
+  // Lagging members write files from before the fork for a while, so only these show that the kept side has served.
+  const auto is_own = [&](const ArchiveFile* file) {
+    if (file->header.last.unconfirmed >= kNeverConfirmed) return false;
+    if (has_skipped) return is_beyond(file);
+    return ServedTime(file) > EndTime(first) && EndIndex(file) > shared.index &&
+           (is_recovery || EndTerm(file) > shared.term);
+  };
+  // A recovery has the operator's consent, so a wrong clock must not overrule it. Its term ends all earlier ones.
+  const auto outlives = [&](const ArchiveFile* file) {
+    return EndTerm(file) <= shared.term && ServedTime(file) > EndTime(first);
+  };
+  const bool outlives_recovery = is_recovery && std::ranges::any_of(kept, outlives);
+  absl::Time began = absl::InfiniteFuture();
+  for (const ArchiveFile* const file : kept) {
+    if (is_own(file)) began = std::min(began, ServedTime(file));
+  }
+  const absl::Duration alone = ServedTime(std::ranges::max(kept, {}, ServedTime)) - std::max(began, ended);
+  return (outlives_recovery || began < ended) && alone < kContestedFor;
+}
+
+std::optional<History> TakeAbandonedBranch(History* history) {
+  FileList latest_first = UsableFilesOf(*history);
   std::ranges::sort(latest_first, std::greater(),
                     [](const ArchiveFile* file) { return std::pair(EndTime(file), file->name.sequence); });
   FileSet abandoned = FindSetBackFiles(latest_first);
-  AddGivenUpRecovery(latest_first, &abandoned);
-  AddContradictedFiles(latest_first, &abandoned);
+  // A member without a quorum writes files too, which say nothing about the side that serves.
+  std::ranges::stable_sort(latest_first, std::greater(), ServedTime);
+  AddOtherSide(latest_first, &abandoned);
   if (abandoned.empty()) return std::nullopt;
   const ArchiveFile* const last = std::ranges::max(abandoned, {}, EndTime);
+  const FileSet of_branch = FilesOfBranch(latest_first, abandoned);
   History branch{
       .id = last->name.directory_id ^ last->name.checksum, .cluster_id = history->cluster_id, .is_abandoned = true};
   std::vector<ArchiveFile> kept;
   for (const ArchiveFile& file : history->files) {
-    if (file.is_usable() && EndTime(&file) <= EndTime(last)) branch.files.push_back(file);
+    if (of_branch.contains(&file)) branch.files.push_back(file);
     if (!abandoned.contains(&file)) kept.push_back(file);
   }
   history->files = std::move(kept);
@@ -141,23 +273,24 @@ std::optional<History> TakeAbandonedBranch(History* history) {
 
 // A recovery removes the other members, and any accepted loss skips revisions.
 bool MayLeaveBehind(const FileHeader& piece, const FileHeader& other) {
-  constexpr int64_t kSkippedRevisionsMin = 1'000'000;
   const Position& first = piece.first.position;
   const Position& last = piece.last.position;
   const Position& end = other.last.position;
-  if (end.index <= first.index || end.index > last.index || end.term >= last.term) return false;
-  return std::ranges::count(piece.origin.member_directories, other.origin.directory_id) == 0 ||
-         last.revision - std::max(first.revision, end.revision) >= kSkippedRevisionsMin;
+  if (end.index <= first.index || end.index > last.index) return false;
+  // A side that has gone on by itself may have reached any term.
+  if (last.revision - std::max(first.revision, end.revision) >= kSkippedRevisionsMin) return true;
+  return end.term < last.term && std::ranges::count(piece.origin.member_directories, other.origin.directory_id) == 0;
 }
 
 }  // namespace
 
 void DropFilesAtForks(History* history) {
   const FileList pieces = UsableFiles(*history, FileKind::kPiece);
-  std::vector<FileHeader> turns;  // The term changes within these pieces.
+  std::vector<FileHeader> turns;  // The term changes or revisions are skipped within these pieces.
   std::set<uint64_t> ends;
   for (const ArchiveFile* const piece : pieces) {
-    if (piece->header.first.position.term != piece->header.last.position.term) turns.push_back(piece->header);
+    if (piece->header.first.position.term != piece->header.last.position.term || HasSkip(piece))
+      turns.push_back(piece->header);
     ends.insert(piece->name.last_index);
   }
   std::erase_if(history->files, [&](const ArchiveFile& file) {
@@ -175,11 +308,13 @@ void SeparateBranches(Catalog* catalog) {
   std::vector<History>& histories = catalog->histories;
   for (auto at = std::ssize(histories) - 1; at >= 0; --at) {
     // An abandoned branch may itself have followed an earlier one.
-    for (int count = 0; count < kAbandonedBranchesMax; ++count) {
+    int count = 0;
+    for (; count < kAbandonedBranchesMax; ++count) {
       std::optional<History> branch = TakeAbandonedBranch(&histories[at]);
       if (!branch.has_value()) break;
       histories.insert(histories.begin() + at, *std::move(branch));
     }
+    if (count > 0) histories[at + count].is_contested = IsContested(histories[at + count], histories[at + count - 1]);
   }
 }
 

@@ -5,9 +5,10 @@
 namespace keel::server::archive {
 
 // A cluster can go back behind what it has archived: in a recovery, or when its members start on older copies. Its
-// history then has two branches with the same indexes. This function leaves the branch that was written last in the
+// history then has two branches with the same indexes. This function leaves the branch that has served last in the
 // history, and inserts the other one before it as an abandoned history. Both have the files from before the fork, so
-// retention must not prune them one by one. It judges by the headers, and does no I/O.
+// retention must not prune them one by one. It judges by the headers, and does no I/O. If their times leave a doubt
+// which branch has served last, the history is marked as contested.
 void SeparateBranches(Catalog* catalog);
 
 // A fork lies somewhere within the piece in which a member has gone on. Other members' files that end within that piece

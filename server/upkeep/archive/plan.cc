@@ -57,6 +57,18 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
       absl::StrCat(catalog.dir, " holds the histories of more than one cluster; choose one with --history: ", all));
 }
 
+// Both sides have the cluster's id, so that one chooses neither.
+absl::Status CheckSideIsChosen(const History& history, const Selection& selection) {
+  uint64_t id = 0;
+  const bool is_chosen =
+      !selection.is_guessed && absl::SimpleHexAtoi(selection.history, &id) && id != history.cluster_id;
+  if (!history.is_contested || is_chosen || selection.takes_newest) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "two sides of the cluster have written into the archive at the same time, or the members' clocks disagree; "
+      "compare them with `keelctl archive status`, and choose with `keelctl restore --history ",
+      IdText(history.id), "` or `--history ", IdText(history.abandoned_id), "`"));
+}
+
 absl::Status KeepMember(const std::string& member, History* history) {
   std::set<uint64_t> directories;
   for (const ArchiveFile& file : history->files) {
@@ -269,6 +281,7 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
   }
   SeparateBranches(&catalog);
   KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection));
+  KEEL_RETURN_IF_ERROR(CheckSideIsChosen(history, selection));
   Planner planner(dir, std::move(history));
   const auto rank = [](const ArchiveFile& file) {
     return std::pair(file.header.last.position.term, file.name.last_index);
@@ -313,8 +326,10 @@ absl::StatusOr<Plan> Planner::PlanFor(const Target& target) {
     absl::StrAppend(&plan->warning, plan->warning.empty() ? "" : "; ", text...);
   };
   if (history_.abandoned_id != 0) {
-    warn("the cluster once went back to an earlier state; `keelctl restore --history ", IdText(history_.abandoned_id),
-         "` gives the writes that it left behind");
+    warn(history_.is_contested ? "another side has written at the same time"
+                               : "the cluster once went back to an earlier state",
+         "; `keelctl restore --history ", IdText(history_.abandoned_id), "` gives the writes ",
+         history_.is_contested ? "of that side" : "that it left behind");
   }
   for (const auto& [directory, name] : passed_over_) {
     warn("files of the member ", name,

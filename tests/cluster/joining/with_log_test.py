@@ -4,6 +4,7 @@ import concurrent.futures
 import glob
 import os
 import pathlib
+import re
 import shutil
 import struct
 
@@ -307,6 +308,32 @@ class WithLogTest(OutageCase):
         self.archive_keys(b, [1, 2])
         self.assertIn("abandoned", run(KEELCTL, "archive", "status", "archive").text)
         self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=archive", log=""))
+
+    def test_a_restore_does_not_choose_between_two_sides_that_write_at_once(self):
+        a, b, c = self.launch(*self.static(3, "--archive-dir=archive", "--archive-interval=100ms"))
+        self.archive_keys(a, [0])
+        kill(a, b, c)
+        elsewhere = f"http://127.0.0.1:{self.port()}"  # The sides do not meet.
+        a.set("--force-new-cluster", f"--listen-peer-urls={elsewhere}", f"--initial-advertise-peer-urls={elsewhere}")
+        del a.settings["initial-cluster"]
+        self.launch(a)
+        self.archive_keys(a, ["recovered"])
+        self.launch(b, c)
+        for number in range(19):
+            self.put(b, f"old{number}")
+        self.archive_keys(b, ["old"])
+        self.put(a)
+        for member in b, c, a:
+            member.stop()
+        self.assertIn("contested", run(KEELCTL, "archive", "status", "archive").text)
+        refused = run(KEELCTL, "restore", "--from=archive", "--data-dir=refused")
+        self.assertNotEqual(refused.returncode, 0)
+        sides = [restore(*self.static(1), "restore", "--from=archive", f"--history={side}", log="")
+                 for side in re.findall(r"--history (\w+)", refused.text)]
+        self.assertCountEqual(re.findall(r"restored (\d+) keys", str(sides)), ["3", "21"], sides)
+        (fresh,) = self.members(1, "--restore-from=archive", size=1)
+        fresh.launch()
+        self.says(fresh, "two sides of the cluster have written")
 
     def test_restore_from_takes_no_older_cluster_for_one_whose_files_are_unreadable(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))

@@ -73,6 +73,13 @@ nlohmann::ordered_json MomentJson(const std::optional<archive::Moment>& moment) 
   return {{"time", archive::TimeText(moment->time)}, {"revision", moment->position.revision}};
 }
 
+std::string RemarkOn(const archive::History& history) {
+  if (history.is_abandoned) return "; abandoned, because the cluster has gone on from an earlier state";
+  if (!history.is_contested) return "";
+  return absl::StrCat("; contested, because ", archive::IdText(history.abandoned_id),
+                      " was written at the same time, so a restore needs --history");
+}
+
 }  // namespace
 
 std::string ArchiveStatusText(const archive::Catalog& catalog) {
@@ -80,9 +87,8 @@ std::string ArchiveStatusText(const archive::Catalog& catalog) {
   for (const archive::History& history : catalog.histories) {
     const HistorySummary summary = Summarize(catalog, history);
     absl::StrAppend(&out, "history ", archive::IdText(history.id), " of cluster ", archive::IdText(history.cluster_id),
-                    history.is_abandoned ? "; abandoned, because the cluster has gone on from an earlier state" : "",
-                    "\n  members  ", absl::StrJoin(archive::MemberNames(history), ", "), "\n  files    ",
-                    CountOf(summary.bases, "base"), ", ", CountOf(summary.pieces, "piece"), ", ",
+                    RemarkOn(history), "\n  members  ", absl::StrJoin(archive::MemberNames(history), ", "),
+                    "\n  files    ", CountOf(summary.bases, "base"), ", ", CountOf(summary.pieces, "piece"), ", ",
                     HumanSize(summary.bytes), "\n");
     if (summary.encrypted > 0 || catalog.has_identities) {
       absl::StrAppend(&out, "  secrecy  ", summary.encrypted, " encrypted, ",
@@ -119,6 +125,7 @@ std::string ArchiveStatusJson(const archive::Catalog& catalog) {
     out["id"] = archive::IdText(history.id);
     out["cluster_id"] = archive::IdText(history.cluster_id);
     if (history.is_abandoned) out["abandoned"] = true;
+    if (history.is_contested) out["contested"] = true;
     out["members"] = archive::MemberNames(history);
     out["bases"] = summary.bases;
     out["pieces"] = summary.pieces;
@@ -153,6 +160,8 @@ std::string ArchiveProblems(const archive::Catalog& catalog) {
     unusable += static_cast<int64_t>(summary.unusable.size());
   }
   std::vector<std::string> problems;
+  if (std::ranges::any_of(catalog.histories, &archive::History::is_contested))
+    problems.emplace_back("two sides that have written at the same time");
   if (gaps > 0) problems.push_back(CountOf(gaps, "gap"));
   if (unusable > 0) problems.push_back(absl::StrCat(CountOf(unusable, "file"), " that cannot be used"));
   return absl::StrJoin(problems, " and ");

@@ -1,0 +1,154 @@
+#include "server/upkeep/archive/branches.h"
+
+#include <gtest/gtest.h>
+#include <algorithm>
+#include <map>
+
+namespace keel::server::archive {
+namespace {
+
+// Two members share ten entries in term 2. Then the survivor is recovered, and the other side is lost or goes on.
+class BranchesTest : public ::testing::Test {
+ protected:
+  static constexpr uint64_t kSurvivor = 1;
+  static constexpr uint64_t kOther = 2;
+  static constexpr uint64_t kJoiner = 3;
+  static constexpr int64_t kSkipped = 6'000'000'000'000;
+  static constexpr int kDay = 86'400;
+
+  static Position Old(uint64_t index, uint64_t term = 2) { return {index, term, static_cast<int64_t>(index)}; }
+  static Position Recovered(uint64_t index) { return {index, 3, kSkipped + static_cast<int64_t>(index)}; }
+
+  void Share(int others_clock_is_ahead_by = 0) {
+    ahead_by_[kOther] = others_clock_is_ahead_by;
+    for (const uint64_t directory : {kSurvivor, kOther}) {
+      Add(directory, 0, Old(1));
+      Add(directory, 10, Old(10));
+    }
+  }
+
+  // Adds the directory's next piece, which ends at this second of the true time.
+  void Add(uint64_t directory, int second, Position position, absl::Duration unconfirmed = absl::ZeroDuration()) {
+    const Moment last{position, absl::FromUnixSeconds(1'800'000'000 + second + ahead_by_[directory]), unconfirmed};
+    const FileHeader header{.origin = {.cluster_id = 9, .directory_id = directory},
+                            .sequence = history_.files.size(),
+                            .first = std::exchange(ends_.try_emplace(directory, last).first->second, last),
+                            .last = last};
+    history_.files.push_back({.name = FileName::Of(header), .checked = Checked::kHeader, .header = header});
+  }
+
+  std::vector<History> Separated() const {
+    Catalog catalog{.histories = {history_}};
+    std::ranges::stable_sort(catalog.histories[0].files, {}, [](const auto& file) { return file.name.last_index; });
+    SeparateBranches(&catalog);
+    for (History& history : catalog.histories) DropFilesAtForks(&history);
+    return catalog.histories;
+  }
+  // Returns the history that a restore follows.
+  History Kept() const { return Separated().back(); }
+  void ExpectKept(Position end) const {
+    const History kept = Kept();
+    EXPECT_EQ(kept.files.back().header.last.position, end);
+    EXPECT_FALSE(kept.is_contested);
+  }
+  void ExpectTwoContestedSides() const {
+    const std::vector<History> sides = Separated();
+    ASSERT_EQ(sides.size(), 2U);
+    EXPECT_TRUE(sides[1].is_contested);
+    for (const History& side : sides) {
+      for (const ArchiveFile& file : side.files)
+        EXPECT_TRUE(file.name.last_index <= 10 || file.name.directory_id == side.files.back().name.directory_id);
+    }
+  }
+
+ private:
+  History history_;
+  std::map<uint64_t, Moment> ends_;
+  std::map<uint64_t, int> ahead_by_;
+};
+
+class BranchesWithWrongClockTest : public BranchesTest, public ::testing::WithParamInterface<int> {};
+
+TEST_P(BranchesWithWrongClockTest, ARecoveryThatHasLostNothingIsKept) {
+  Share(GetParam());
+  for (int second = 100; second <= 200; second += 10) Add(kSurvivor, second, Recovered(second));
+  ExpectKept(Recovered(200));
+  EXPECT_EQ(Kept().abandoned_id, 0U);
+}
+
+TEST_P(BranchesWithWrongClockTest, ALostMemberNeverWinsUnasked) {
+  Share(GetParam());
+  for (int second = 20; second <= 90; second += 10) Add(kOther, second, Old(3 * second));
+  for (int second = 100; second <= 200; second += 10) Add(kSurvivor, second, Recovered(second));
+  if (GetParam() <= 10) return ExpectKept(Recovered(200));
+  ExpectTwoContestedSides();
+}
+
+INSTANTIATE_TEST_SUITE_P(Seconds, BranchesWithWrongClockTest, ::testing::Values(-3600, 0, 60, 150, 3600, 30 * 86'400));
+
+TEST_F(BranchesTest, ASideThatServesAfterARecoveryWasGivenUpIsKept) {
+  Share();
+  Add(kSurvivor, 100, Recovered(50));
+  Add(kSurvivor, 110, Recovered(90));
+  Add(kOther, 200, Old(14, 3));
+  ExpectKept(Old(14, 3));
+}
+
+TEST_F(BranchesTest, AMemberThatReturnsWithoutAQuorumOverrulesNoRecovery) {
+  Share();
+  Add(kOther, 20, Old(60));
+  Add(kSurvivor, 100, Recovered(50));
+  Add(kSurvivor, 110, Recovered(55));
+  Add(kOther, 200, Old(60), kNeverConfirmed);
+  ExpectKept(Recovered(55));
+}
+
+TEST_F(BranchesTest, SidesThatServeAtOnceAreContestedUntilOneHasGoneOnAlone) {
+  Share();
+  for (int step = 0; step < 5; ++step) {
+    Add(kOther, 100 + 10 * step, Old(20 + step, 3));
+    Add(kSurvivor, 105 + 10 * step, Recovered(50 + step));
+  }
+  ExpectTwoContestedSides();
+  Add(kOther, 150, Old(30, 3));
+  ExpectTwoContestedSides();
+  Add(kOther, 150 + kDay, Old(31, 3));
+  ExpectKept(Old(31, 3));
+}
+
+TEST_F(BranchesTest, ASideThatServesBetweenTwoFilesOfTheRecoveredOneContestsIt) {
+  Share();
+  Add(kSurvivor, 100, Recovered(15));
+  Add(kOther, 110, Old(30, 3));
+  Add(kSurvivor, 120, Recovered(15));
+  ExpectTwoContestedSides();
+}
+
+TEST_F(BranchesTest, OrdinaryRecoveriesAreNotContested) {
+  Share();
+  Add(kOther, 20, Old(60));
+  Add(kSurvivor, 21, Old(12), kUpToDate);
+  Add(kOther, 22, Old(70));
+  Add(kSurvivor, 100, Recovered(20));
+  ExpectKept(Recovered(20));
+  Add(kJoiner, 110, Recovered(20));
+  Add(kJoiner, 120, Recovered(90));
+  const Position again{30, 4, 2 * kSkipped};
+  Add(kSurvivor, 200, again);
+  ExpectKept(again);
+  EXPECT_EQ(Separated().size(), 3U);
+}
+
+// The last file is that of a member which has been cut off, and the clocks differ by a little.
+TEST_F(BranchesTest, ABusyClusterHasOneBranch) {
+  Share(/*others_clock_is_ahead_by=*/3);
+  for (int step = 1; step <= 1000; ++step) {
+    Add(kSurvivor, 10 + 10 * step, Old(200'000 * step));
+    if (step <= 500) Add(kOther, 9 + 10 * step, Old(200'000 * step - 20'000));
+  }
+  Add(kOther, 20'000, Old(200'000 * 500 - 20'000), absl::Seconds(15'000));
+  EXPECT_EQ(Kept().abandoned_id, 0U);
+}
+
+}  // namespace
+}  // namespace keel::server::archive
