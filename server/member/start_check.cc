@@ -189,13 +189,10 @@ absl::Status CheckDrillsLogOutputs(Config config) {
   if (!config.drill) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(ExpandShorthands(&config));
   KEEL_RETURN_IF_ERROR(config.Validate());
-  std::error_code ignored;
-  const std::string source = AbsoluteDir(std::filesystem::weakly_canonical(AbsoluteDir(config.data_dir), ignored));
   config.log_outputs.push_back(config.audit_log);
   for (const std::string& output : config.log_outputs) {
     if (output.empty() || IsStandardStream(output)) continue;
-    const std::string path = std::filesystem::weakly_canonical(std::filesystem::absolute(output, ignored), ignored);
-    if (path.starts_with(source)) {
+    if (RealDir(output).starts_with(RealDir(config.data_dir))) {
       return absl::FailedPreconditionError(
           absl::StrCat("--drill only reads --data-dir, but is to log into ", output, "; choose a file elsewhere"));
     }

@@ -55,13 +55,6 @@ std::set<std::string> ReadUnitMountPoints() {
   return points;
 }
 
-std::string RealDir(const std::string& dir) {
-  std::error_code ignored;
-  // The final slash would hide a link whose target is missing.
-  const std::string name = (std::filesystem::path(dir) / "").parent_path();
-  return std::filesystem::weakly_canonical(FollowLinks(name).path, ignored) / "";
-}
-
 struct MountEntry {
   std::string parent;
   std::string id;
@@ -107,9 +100,16 @@ std::string AbsoluteDir(const std::string& dir) {
   return (std::filesystem::absolute(dir, ignored) / "").lexically_normal();
 }
 
+std::string RealDir(const std::string& dir) {
+  std::error_code ignored;
+  // The final slash would hide a link whose target is missing.
+  const std::string name = std::filesystem::path(AbsoluteDir(dir)).parent_path();
+  return std::filesystem::weakly_canonical(FollowLinks(name).path, ignored) / "";
+}
+
 std::optional<VolumePlace> FindVolumePlace(const std::string& dir) {
   const std::vector<MountEntry> entries = ReadMountInfo();
-  const std::string real = RealDir(AbsoluteDir(dir));
+  const std::string real = RealDir(dir);
   const MountEntry* const own = MountOf(real, entries);
   const MountEntry* const root = MountOf("/", entries);
   if (entries.empty()) return std::nullopt;

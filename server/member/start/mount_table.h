@@ -13,6 +13,8 @@ std::optional<std::string> FindPendingMount(const std::vector<std::string>& dirs
 
 // Returns the absolute path with a final slash, without following links.
 std::string AbsoluteDir(const std::string& dir);
+// Returns the same after following all links, even one whose target is missing.
+std::string RealDir(const std::string& dir);
 
 struct VolumePlace {
   // The path within the file system that holds the directory. It stays the same for a replaced disk or in a sandbox,

@@ -56,8 +56,9 @@ class DrillTest(OutageCase):
         check = Server(self, "--drill", f"--data-dir={a.name}", f"--advertise-client-urls={members[1].url}")
         self.assertIn("an original member has that of", run(*check.argv(), "--check").text)
         self.assertIn("needs a new --audit-log", self.refusal(a.name, f"--audit-log={a.name}.log"))
-        for flag in "--log-outputs", "--audit-log":
-            self.assertIn("only reads --data-dir", self.refusal(a.name, f"{flag}={a.name}/keel.log"))
+        os.symlink(f"{a.name}/keel.log", "link")
+        for flag in f"--log-outputs={a.name}/keel.log", f"--audit-log={a.name}/keel.log", "--log-outputs=link":
+            self.assertIn("only reads --data-dir", self.refusal(a.name, flag))
         self.assertFalse(os.path.exists(f"{a.name}/keel.log"))
         write("settings", "".join(f"{name}: {value}\n" for name, value in a.settings.items()))
         self.assertIn("--drill would be ignored", self.refusal(a.name, "--config-file=settings"))
