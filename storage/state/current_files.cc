@@ -38,7 +38,7 @@ std::optional<WrongCurrent> CompareWithOnlyCandidate(const std::string& dir, con
 }
 
 std::optional<WrongCurrent> FindWrongCurrent(const std::string& state_dir) {
-  if (auto wrong = CompareWithOnlyCandidate(state_dir, "gen-"); wrong.has_value()) return wrong;
+  if (auto wrong = CompareWithOnlyCandidate(state_dir, kGenerationPrefix); wrong.has_value()) return wrong;
   const std::optional<std::string> database = CurrentGeneration(state_dir).value_or(std::nullopt);
   // The first manifest of a database without tables may be incomplete, and RocksDB begins such a database anew.
   const auto is_table = [](const std::string& name) { return name.ends_with(".sst"); };

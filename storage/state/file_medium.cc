@@ -29,7 +29,7 @@ constexpr char kLockName[] = "LOCK";
 constexpr char kCurrentName[] = "CURRENT";
 constexpr char kTemporaryName[] = "CURRENT.tmp";
 constexpr char kIncomingName[] = "incoming";  // Snapshots that were on their way (data_dir.h).
-constexpr std::string_view kPrefix = "gen-";
+constexpr std::string_view kPrefix = kGenerationPrefix;
 
 absl::Status FromErrno(int error, std::string_view what, const std::string& path) {
   return ErrnoStatus(error, absl::StrCat("state: cannot ", ToAbsl(what), " ", path));

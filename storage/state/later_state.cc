@@ -82,15 +82,16 @@ absl::StatusOr<std::vector<std::string>> SetLaterStatesAside(const std::string& 
   std::vector<std::string> folders;
   const auto new_generation = [&]() -> absl::StatusOr<std::string> {
     KEEL_ASSIGN_OR_RETURN(folders.emplace_back(), CreateAsideFolder(state_dir));
-    KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), folders.back() + "/CURRENT", "gen-1\n"));
-    return folders.back() + "/gen-1";
+    const std::string name = absl::StrCat(kGenerationPrefix, 1);
+    KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), folders.back() + "/CURRENT", name + "\n"));
+    return absl::StrCat(folders.back(), "/", name);
   };
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> current, CurrentGeneration(state_dir));
   if (!current.has_value()) return folders;
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> generations, ListIfThere(state_dir));
   for (const std::string& name : generations) {
     const std::string generation = absl::StrCat(state_dir, "/", name);
-    if (NumberInName(name, "gen-") == 0 || generation == *current) continue;
+    if (NumberInName(name, kGenerationPrefix) == 0 || generation == *current) continue;
     KEEL_ASSIGN_OR_RETURN(const bool is_later, IsLaterGeneration(generation, *current));
     if (!is_later) continue;
     KEEL_ASSIGN_OR_RETURN(const std::string to, new_generation());

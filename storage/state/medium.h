@@ -15,6 +15,8 @@
 
 namespace keel::storage {
 
+inline constexpr char kGenerationPrefix[] = "gen-";
+
 // The directory that holds the generations of the state, one database each, and which of them counts:
 //
 //   <dir>/CURRENT    "gen-N\n", replaced atomically
