@@ -53,7 +53,6 @@ absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
   KEEL_ASSIGN_OR_RETURN(const archive::Catalog catalog, ListArchive(options.file, archive::Checked::kHeader));
   if (is_bucket && catalog.histories.empty()) return RestoreSnapshot(options);  // The URL may name a backup.
   ArchiveRestoreOptions newest{.archive_dir = options.file, .member = options};
-  newest.selection.is_guessed = true;
   if (!catalog.histories.empty()) newest.selection.history = absl::StrCat(absl::Hex(LastInUse(catalog).id));
   if (catalog.histories.size() > 1) {
     KEEL_RETURN_IF_ERROR(CheckIsSuccessor(LastInUse(catalog), catalog));

@@ -4,9 +4,9 @@
 #include <cstdlib>
 #include <functional>
 #include <iterator>
+#include <limits>
 #include <map>
 #include <set>
-#include <string>
 #include <tuple>
 
 namespace keel::server::archive {
@@ -99,12 +99,10 @@ FileSet FindSetBackFiles(const FileList& latest_first) {
   return abandoned;
 }
 
-// A side begins before its skip, possibly in an earlier piece: with an election, and in a recovery with the removal of
+// Returns the term in which the side of this skip has begun: with an election, and in a recovery with the removal of
 // the other members one term earlier.
-bool LeadsToSkip(const ArchiveFile* file, const ArchiveFile* skip) {
-  if (file->name.directory_id != skip->name.directory_id) return false;
-  const bool is_alone = file->header.origin.member_directories.size() == 1;
-  return EndTerm(file) + (is_alone ? 1 : 0) >= EndTerm(skip);
+uint64_t FirstTermOfSide(const ArchiveFile* skip) {
+  return EndTerm(skip) - (skip->header.origin.member_directories.size() == 1 ? 1 : 0);
 }
 
 // Sorts the files around a point at which revisions were skipped into the side that has skipped and the rest.
@@ -114,40 +112,52 @@ class Skip {
   Skip(const FileList& before, const FileList& after)
       : side_(after),
         time_(EndTime(std::ranges::min(after, {}, EndTime))),
-        index_(EndIndex(std::ranges::min(after, {}, EndIndex))) {
+        first_(std::ranges::min(after, {}, EndIndex)->header.last.position) {
     FileList skips;
     std::ranges::copy_if(after, std::back_inserter(skips), HasSkip);
-    for (const ArchiveFile* const file : before)
-      (std::ranges::any_of(skips, std::bind_front(LeadsToSkip, file)) ? side_ : rest_).push_back(file);
-    shared_index_ = FirstIndex(std::ranges::min(side_, {}, FirstIndex));
-    for (const ArchiveFile* const file : rest_) {
-      if (HasServedOn(file)) rivals_.insert(file->name.directory_id);
+    // A later skip, or a base alone, does not tell from which revision this one has begun.
+    std::erase_if(skips, [this](auto* file) { return file->header.first.position.revision >= first_.revision; });
+    if (!skips.empty()) {
+      const ArchiveFile* const shortest = std::ranges::max(skips, {}, FirstIndex);
+      revision_ = shortest->header.first.position.revision;
+      term_ = FirstTermOfSide(std::ranges::min(skips, {}, EndTerm));
     }
+    for (const ArchiveFile* const file : before) {
+      const auto is_writer = [file](auto* skip) { return skip->name.directory_id == file->name.directory_id; };
+      (EndTerm(file) >= term_ && std::ranges::any_of(skips, is_writer) ? side_ : rest_).push_back(file);
+    }
+    shared_ = std::ranges::min(side_, {}, FirstIndex)->header.first.position;
   }
 
   const FileList& side() const { return side_; }
-  bool has_rival() const { return !rivals_.empty(); }
+  bool HasRival() const { return std::ranges::any_of(rest_, std::bind_front(&Skip::HasServedOn, this)); }
 
-  // Returns the files that have entries which the skipping side lacks, or may lack.
+  // Returns the files with entries that the skipping side lacks.
   FileList LeftBehind() const {
     FileList left;
-    std::ranges::copy_if(rest_, std::back_inserter(left), [this](const ArchiveFile* file) {
-      const bool is_rivals = rivals_.contains(file->name.directory_id) && FirstIndex(file) >= shared_index_;
-      return EndIndex(file) >= index_ || HasServedOn(file) || (is_rivals && EndIndex(file) > shared_index_);
-    });
+    std::ranges::copy_if(rest_, std::back_inserter(left),
+                         [this](auto* file) { return Differs(file) || HasServedOn(file); });
     return left;
   }
 
  private:
+  bool Differs(const ArchiveFile* file) const {
+    return EndIndex(file) > shared_.index &&
+           (EndIndex(file) >= first_.index || EndRevision(file) > revision_ || EndTerm(file) >= term_);
+  }
   // The time alone proves nothing, because the writer's clock may be ahead.
-  bool HasServedOn(const ArchiveFile* file) const { return EndIndex(file) > shared_index_ && ServedTime(file) > time_; }
+  bool HasServedOn(const ArchiveFile* file) const {
+    return ServedTime(file) > time_ &&
+           (Differs(file) || (EndIndex(file) > shared_.index && EndTerm(file) > shared_.term));
+  }
 
   FileList side_;
   FileList rest_;
   const absl::Time time_;  // The skip is no later than these two.
-  const uint64_t index_;
-  uint64_t shared_index_ = 0;
-  std::set<uint64_t> rivals_;  // These directories have served on without the skip.
+  const Position first_;
+  uint64_t term_ = first_.term;                             // The side's first one.
+  int64_t revision_ = std::numeric_limits<int64_t>::max();  // The last one before the skip.
+  Position shared_;                                         // The side's own entries come after it.
 };
 
 // Adds the files across the skips next to the `newest` file. The contradictions do not show them all: one side may end
@@ -157,11 +167,17 @@ void AddSideAcrossSkip(FileList files, const ArchiveFile* newest, FileSet* aband
   const auto skips = [](const ArchiveFile* a, const ArchiveFile* b) {
     return std::abs(EndRevision(a) - EndRevision(b)) >= kSkippedRevisionsMin;
   };
-  const auto own = std::ranges::find(files, newest);
-  if (const auto last = std::adjacent_find(own, files.end(), skips); last != files.end()) {
-    const Skip later({files.begin(), last + 1}, {last + 1, files.end()});
-    if (later.has_rival()) abandoned->insert(later.side().begin(), later.side().end());
+  auto own = std::ranges::find(files, newest);
+  // Without a rival, the file only seems newer than the next skip.
+  while ((own = std::adjacent_find(own, files.end(), skips)) != files.end()) {
+    const Skip later({files.begin(), own + 1}, {own + 1, files.end()});
+    if (later.HasRival()) {
+      abandoned->insert(later.side().begin(), later.side().end());
+      break;
+    }
+    ++own;
   }
+  if (own == files.end()) --own;
   const auto first = std::adjacent_find(std::make_reverse_iterator(own + 1), files.rend(), skips);
   if (first == files.rend()) return;
   const FileList left = Skip({files.begin(), first.base() - 1}, {first.base() - 1, own + 1}).LeftBehind();
@@ -213,39 +229,83 @@ FileList UsableFilesOf(const History& history) {
   return files;
 }
 
-// Returns true if the clocks have chosen between sides that seem to have served at once. Either they have, or the
+// A member without a quorum writes files too, which say nothing about the side that serves. They count only if the
+// member has gone on from them.
+void SortByServedTime(FileList* latest_first) {
+  std::map<std::tuple<uint64_t, uint64_t, absl::Time>, absl::Time> continued;
+  std::map<const ArchiveFile*, absl::Time> times;
+  for (const ArchiveFile* const file : *latest_first) {
+    absl::Time& time = times[file] = ServedTime(file);
+    const auto next = continued.find({file->name.directory_id, EndIndex(file), EndTime(file)});
+    if (next != continued.end()) time = std::max(time, std::min(next->second, EndTime(file)));
+    if (!file->is_base())
+      continued.try_emplace({file->name.directory_id, FirstIndex(file), file->header.first.time}, time);
+  }
+  std::ranges::stable_sort(*latest_first, std::greater(), [&times](const ArchiveFile* file) { return times[file]; });
+}
+
+// Returns by how much the clocks behind `ours` are proven to be ahead of those behind `theirs`. A member that is up to
+// date cannot lack an entry that another one has applied.
+absl::Duration FindClockLead(FileList ours, FileList theirs) {
+  std::ranges::sort(ours, std::greater(), EndIndex);
+  std::ranges::sort(theirs, std::greater(), EndIndex);
+  absl::Duration lead = absl::ZeroDuration();
+  absl::Time applied = absl::InfiniteFuture();
+  auto later = theirs.begin();
+  for (const ArchiveFile* const file : ours) {
+    for (; later != theirs.end() && EndIndex(*later) > EndIndex(file); ++later)
+      applied = std::min(applied, EndTime(*later));
+    if (!file->is_base()) lead = std::max(lead, EndTime(file) - file->header.last.unconfirmed - applied);
+  }
+  return lead;
+}
+
+FileList FilesOfSameMembers(FileList files, const FileList& samples) {
+  std::set<uint64_t> directories;
+  for (const ArchiveFile* const file : samples) directories.insert(file->name.directory_id);
+  std::erase_if(files, [&directories](auto* file) { return !directories.contains(file->name.directory_id); });
+  return files;
+}
+
+// Returns true if the kept side may have begun before the other one has ended. Either both have served at once, or the
 // clocks disagree. A side that has gone on alone for long enough is beyond doubt.
 bool IsContested(const History& history, const History& branch) {
   const FileList kept = UsableFilesOf(history);
-  std::set<std::string> names;
-  for (const ArchiveFile* const file : kept) names.insert(file->name.ToString());
+  std::set<uint64_t> ids;
+  for (const ArchiveFile* const file : kept) ids.insert(BranchIdOf(*file));
   FileList left = UsableFilesOf(branch);
-  std::erase_if(left, [&names](const ArchiveFile* file) { return names.contains(file->name.ToString()); });
+  std::erase_if(left, [&ids](const ArchiveFile* file) { return ids.contains(BranchIdOf(*file)); });
   if (left.empty()) return false;
-  const ArchiveFile* const first = std::ranges::min(left, {}, EndTime);
   const Position& shared = std::ranges::min(left, {}, FirstIndex)->header.first.position;
-  const absl::Time ended = ServedTime(std::ranges::max(left, {}, ServedTime));
-  const auto is_beyond = [first](auto* file) { return EndRevision(file) - EndRevision(first) >= kSkippedRevisionsMin; };
+  const auto is_shared = [&shared](auto* file) {
+    return EndIndex(file) <= shared.index && EndTerm(file) <= shared.term;
+  };
+  const auto is_beyond = [&shared](auto* file) { return EndRevision(file) - shared.revision >= kSkippedRevisionsMin; };
   const bool has_skipped = std::ranges::any_of(kept, is_beyond);
   const bool is_recovery = std::ranges::any_of(left, HasSkip);
+  const absl::Time forked = EndTime(std::ranges::min(left, {}, EndTime));
   // Lagging members write files from before the fork for a while, so only these show that the kept side has served.
-  const auto is_own = [&](const ArchiveFile* file) {
-    if (file->header.last.unconfirmed >= kNeverConfirmed) return false;
-    if (has_skipped) return is_beyond(file);
-    return ServedTime(file) > EndTime(first) && EndIndex(file) > shared.index &&
-           (is_recovery || EndTerm(file) > shared.term);
+  FileList own;
+  std::ranges::copy_if(kept, std::back_inserter(own), [&](const ArchiveFile* file) {
+    if (file->header.last.unconfirmed >= kNeverConfirmed || is_shared(file)) return false;
+    return has_skipped ? is_beyond(file) : ServedTime(file) > forked && (is_recovery || EndTerm(file) > shared.term);
+  });
+  if (own.empty()) return false;
+  FileList before = FilesOfSameMembers(kept, own);
+  const uint64_t own_term = EndTerm(std::ranges::min(own, {}, EndTerm));
+  std::erase_if(before, [&](const ArchiveFile* file) { return !is_shared(file) && EndTerm(file) >= own_term; });
+  const absl::Time ended = ServedTime(std::ranges::max(left, {}, ServedTime)) +
+                           FindClockLead(before, FilesOfSameMembers(UsableFilesOf(branch), left));
+  // A recovery has the operator's consent. Only a side that was down meanwhile, and then held an election, overrules
+  // it.
+  const auto resumes = [&](const ArchiveFile* file) {
+    const Moment& first = file->header.first;
+    return first.time < forked && ended < EndTime(file) && first.position.term < EndTerm(file);
   };
-  // A recovery has the operator's consent, so a wrong clock must not overrule it. Its term ends all earlier ones.
-  const auto outlives = [&](const ArchiveFile* file) {
-    return EndTerm(file) <= shared.term && ServedTime(file) > EndTime(first);
-  };
-  const bool outlives_recovery = is_recovery && std::ranges::any_of(kept, outlives);
-  absl::Time began = absl::InfiniteFuture();
-  for (const ArchiveFile* const file : kept) {
-    if (is_own(file)) began = std::min(began, ServedTime(file));
-  }
-  const absl::Duration alone = ServedTime(std::ranges::max(kept, {}, ServedTime)) - std::max(began, ended);
-  return (outlives_recovery || began < ended) && alone < kContestedFor;
+  const bool may_overrule = !is_recovery || has_skipped || std::ranges::any_of(kept, resumes);
+  const auto [first, last] = std::ranges::minmax(own, {}, ServedTime);
+  return (ServedTime(first) < ended || !may_overrule) &&
+         ServedTime(last) < std::max(ServedTime(first), ended) + kContestedFor;
 }
 
 std::optional<History> TakeAbandonedBranch(History* history) {
@@ -253,14 +313,12 @@ std::optional<History> TakeAbandonedBranch(History* history) {
   std::ranges::sort(latest_first, std::greater(),
                     [](const ArchiveFile* file) { return std::pair(EndTime(file), file->name.sequence); });
   FileSet abandoned = FindSetBackFiles(latest_first);
-  // A member without a quorum writes files too, which say nothing about the side that serves.
-  std::ranges::stable_sort(latest_first, std::greater(), ServedTime);
+  SortByServedTime(&latest_first);
   AddOtherSide(latest_first, &abandoned);
   if (abandoned.empty()) return std::nullopt;
   const ArchiveFile* const last = std::ranges::max(abandoned, {}, EndTime);
   const FileSet of_branch = FilesOfBranch(latest_first, abandoned);
-  History branch{
-      .id = last->name.directory_id ^ last->name.checksum, .cluster_id = history->cluster_id, .is_abandoned = true};
+  History branch{.id = BranchIdOf(*last), .cluster_id = history->cluster_id, .is_abandoned = true};
   std::vector<ArchiveFile> kept;
   for (const ArchiveFile& file : history->files) {
     if (of_branch.contains(&file)) branch.files.push_back(file);
@@ -283,6 +341,8 @@ bool MayLeaveBehind(const FileHeader& piece, const FileHeader& other) {
 }
 
 }  // namespace
+
+uint64_t BranchIdOf(const ArchiveFile& file) { return file.name.directory_id ^ file.name.checksum; }
 
 void DropFilesAtForks(History* history) {
   const FileList pieces = UsableFiles(*history, FileKind::kPiece);
@@ -314,7 +374,9 @@ void SeparateBranches(Catalog* catalog) {
       if (!branch.has_value()) break;
       histories.insert(histories.begin() + at, *std::move(branch));
     }
-    if (count > 0) histories[at + count].is_contested = IsContested(histories[at + count], histories[at + count - 1]);
+    History& kept = histories[at + count];
+    if (count > 0 && IsContested(kept, histories[at + count - 1]))
+      kept.contested_id = BranchIdOf(*std::ranges::max(UsableFilesOf(kept), {}, EndIndex));
   }
 }
 

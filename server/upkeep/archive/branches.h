@@ -11,6 +11,9 @@ namespace keel::server::archive {
 // which branch has served last, the history is marked as contested.
 void SeparateBranches(Catalog* catalog);
 
+// Returns an id for the branch that has this file. It keeps its meaning when another branch becomes the kept one.
+uint64_t BranchIdOf(const ArchiveFile& file);
+
 // A fork lies somewhere within the piece in which a member has gone on. Other members' files that end within that piece
 // may be of either branch, and their headers cannot show which. This takes them out, since that piece has their range.
 void DropFilesAtForks(History* history);

@@ -23,6 +23,23 @@ std::string HistoryText(const History& history) {
                       ")");
 }
 
+// Returns the branch with this id, or else the newest one that has gone on from it. Returns null if there is none.
+History* FindBranch(uint64_t id, Catalog* catalog) {
+  History* found = nullptr;
+  for (History& history : catalog->histories) {
+    if (history.is_abandoned && history.id == id) return &history;
+    if (std::ranges::count(history.files, id, BranchIdOf) > 0) found = &history;
+  }
+  return found;
+}
+
+absl::Status ContestError(const History& history) {
+  return absl::FailedPreconditionError(absl::StrCat(
+      "two sides of the cluster have written into the archive at the same time, or the members' clocks disagree; "
+      "compare them with `keelctl archive status`, and choose with `keelctl restore --history ",
+      IdText(history.contested_id), "` or `--history ", IdText(history.abandoned_id), "`"));
+}
+
 absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selection) {
   const std::string& wanted = selection.history;
   if (catalog.histories.empty()) {
@@ -32,9 +49,9 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
   }
   uint64_t id = 0;
   const bool is_id = absl::SimpleHexAtoi(wanted, &id);
+  if (History* const branch = is_id ? FindBranch(id, &catalog) : nullptr; branch != nullptr) return std::move(*branch);
   std::vector<History*> fitting;
   for (History& history : catalog.histories) {
-    if (history.is_abandoned && is_id && history.id == id) return std::move(history);
     if (history.is_abandoned) continue;
     // Accepts any member's directory id, because the id that names a history changes as its files expire.
     const bool is_named =
@@ -46,6 +63,7 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
   // The cold files of a former member look like a history of their own.
   if (!std::ranges::all_of(fitting, &History::is_cold))
     std::erase_if(fitting, [](const History* each) { return each->is_cold(); });
+  if (fitting.size() == 1 && fitting[0]->is_contested() && !selection.takes_newest) return ContestError(*fitting[0]);
   if (fitting.size() == 1 || (selection.takes_newest && !fitting.empty())) return std::move(*fitting.back());
   const std::string all =
       absl::StrJoin(catalog.histories, ", ", [](std::string* out, const History& each) { *out += HistoryText(each); });
@@ -55,18 +73,6 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
   }
   return absl::FailedPreconditionError(
       absl::StrCat(catalog.dir, " holds the histories of more than one cluster; choose one with --history: ", all));
-}
-
-// Both sides have the cluster's id, so that one chooses neither.
-absl::Status CheckSideIsChosen(const History& history, const Selection& selection) {
-  uint64_t id = 0;
-  const bool is_chosen =
-      !selection.is_guessed && absl::SimpleHexAtoi(selection.history, &id) && id != history.cluster_id;
-  if (!history.is_contested || is_chosen || selection.takes_newest) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "two sides of the cluster have written into the archive at the same time, or the members' clocks disagree; "
-      "compare them with `keelctl archive status`, and choose with `keelctl restore --history ",
-      IdText(history.id), "` or `--history ", IdText(history.abandoned_id), "`"));
 }
 
 absl::Status KeepMember(const std::string& member, History* history) {
@@ -281,7 +287,6 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
   }
   SeparateBranches(&catalog);
   KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection));
-  KEEL_RETURN_IF_ERROR(CheckSideIsChosen(history, selection));
   Planner planner(dir, std::move(history));
   const auto rank = [](const ArchiveFile& file) {
     return std::pair(file.header.last.position.term, file.name.last_index);
@@ -326,10 +331,10 @@ absl::StatusOr<Plan> Planner::PlanFor(const Target& target) {
     absl::StrAppend(&plan->warning, plan->warning.empty() ? "" : "; ", text...);
   };
   if (history_.abandoned_id != 0) {
-    warn(history_.is_contested ? "another side has written at the same time"
-                               : "the cluster once went back to an earlier state",
+    warn(history_.is_contested() ? "another side has written at the same time"
+                                 : "the cluster once went back to an earlier state",
          "; `keelctl restore --history ", IdText(history_.abandoned_id), "` gives the writes ",
-         history_.is_contested ? "of that side" : "that it left behind");
+         history_.is_contested() ? "of that side" : "that it left behind");
   }
   for (const auto& [directory, name] : passed_over_) {
     warn("files of the member ", name,

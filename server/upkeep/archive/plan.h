@@ -50,7 +50,6 @@ struct Selection {
   std::string history;        // A history or cluster id in hexadecimal. May be empty if the archive has one history.
   std::string member;         // If empty, the files of all members are used.
   bool takes_newest = false;  // If several histories fit, the newest is used.
-  bool is_guessed = false;    // No operator has named `history`, so it decides no contest between two sides.
   // Tries the newest file of each member first. A member whose file no identity fits is left out, with a warning.
   bool tries_members = false;
 };

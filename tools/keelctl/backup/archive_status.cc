@@ -73,11 +73,12 @@ nlohmann::ordered_json MomentJson(const std::optional<archive::Moment>& moment) 
   return {{"time", archive::TimeText(moment->time)}, {"revision", moment->position.revision}};
 }
 
-std::string RemarkOn(const archive::History& history) {
+std::string RemarkOn(const archive::History& history, const archive::Catalog& catalog) {
+  const auto is_rival = [&history](const auto& each) { return each.is_contested() && each.abandoned_id == history.id; };
+  if (std::ranges::any_of(catalog.histories, is_rival)) return "; one of two contested sides";
   if (history.is_abandoned) return "; abandoned, because the cluster has gone on from an earlier state";
-  if (!history.is_contested) return "";
-  return absl::StrCat("; contested, because ", archive::IdText(history.abandoned_id),
-                      " was written at the same time, so a restore needs --history");
+  if (!history.is_contested()) return "";
+  return "; the other contested side, which needs --history " + archive::IdText(history.contested_id);
 }
 
 }  // namespace
@@ -87,7 +88,7 @@ std::string ArchiveStatusText(const archive::Catalog& catalog) {
   for (const archive::History& history : catalog.histories) {
     const HistorySummary summary = Summarize(catalog, history);
     absl::StrAppend(&out, "history ", archive::IdText(history.id), " of cluster ", archive::IdText(history.cluster_id),
-                    RemarkOn(history), "\n  members  ", absl::StrJoin(archive::MemberNames(history), ", "),
+                    RemarkOn(history, catalog), "\n  members  ", absl::StrJoin(archive::MemberNames(history), ", "),
                     "\n  files    ", CountOf(summary.bases, "base"), ", ", CountOf(summary.pieces, "piece"), ", ",
                     HumanSize(summary.bytes), "\n");
     if (summary.encrypted > 0 || catalog.has_identities) {
@@ -125,7 +126,7 @@ std::string ArchiveStatusJson(const archive::Catalog& catalog) {
     out["id"] = archive::IdText(history.id);
     out["cluster_id"] = archive::IdText(history.cluster_id);
     if (history.is_abandoned) out["abandoned"] = true;
-    if (history.is_contested) out["contested"] = true;
+    if (history.is_contested()) out["contested_id"] = archive::IdText(history.contested_id);
     out["members"] = archive::MemberNames(history);
     out["bases"] = summary.bases;
     out["pieces"] = summary.pieces;

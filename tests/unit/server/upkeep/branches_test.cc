@@ -49,12 +49,12 @@ class BranchesTest : public ::testing::Test {
   void ExpectKept(Position end) const {
     const History kept = Kept();
     EXPECT_EQ(kept.files.back().header.last.position, end);
-    EXPECT_FALSE(kept.is_contested);
+    EXPECT_FALSE(kept.is_contested());
   }
   void ExpectTwoContestedSides() const {
     const std::vector<History> sides = Separated();
     ASSERT_EQ(sides.size(), 2U);
-    EXPECT_TRUE(sides[1].is_contested);
+    EXPECT_TRUE(sides[1].is_contested());
     for (const History& side : sides) {
       for (const ArchiveFile& file : side.files)
         EXPECT_TRUE(file.name.last_index <= 10 || file.name.directory_id == side.files.back().name.directory_id);
@@ -80,7 +80,7 @@ TEST_P(BranchesWithWrongClockTest, ALostMemberNeverWinsUnasked) {
   Share(GetParam());
   for (int second = 20; second <= 90; second += 10) Add(kOther, second, Old(3 * second));
   for (int second = 100; second <= 200; second += 10) Add(kSurvivor, second, Recovered(second));
-  if (GetParam() <= 10) return ExpectKept(Recovered(200));
+  if (GetParam() <= 0) return ExpectKept(Recovered(200));
   ExpectTwoContestedSides();
 }
 
