@@ -78,7 +78,10 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
     return std::max(member->synced_index(), member->last_index());
   };
   const joining::Standing* const furthest = *std::ranges::max_element(fellows.all(), {}, reach);
-  if (reach(furthest) > index) absl::StrAppend(&loss, "; ", furthest->name(), " had reached entry ", reach(furthest));
+  if (reach(furthest) > index) {
+    absl::StrAppend(&loss, "; ", furthest->name(), " had reached entry ", reach(furthest),
+                    ", so a backup may have more");
+  }
   if (!absent.empty())
     absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "),
                     " may have had more, also in an archive that no answering member sees");
@@ -174,13 +177,19 @@ std::string HowToSettle(const joining::Standing& member) {
   return "wait until a peer's state has been copied to " + member.name();
 }
 
+// Returns true if intact entries may lie behind damage in the log. Without a state a member does not look for them.
+bool MayResume(const joining::Standing& member) {
+  return member.resumes_after() != 0 || (member.log() == joining::Standing::DAMAGED && !HasState(member));
+}
+
 // Returns the member whose log would add most to a restore, or null if a token keeps as much, or the log does not reach
 // beyond the entry `held`. Such a log lacks a sound state, or has intact entries behind its damage.
 const joining::Standing* BestLogForRestore(const Fellows& fellows, uint64_t held) {
   const joining::Standing* const sound = fellows.Newest(
       [](const joining::Standing& each) { return each.state() == joining::Standing::SOUND && HasToken(each); });
   const auto reach = [](const joining::Standing* each) {
-    return each->resumes_after() != 0 ? std::max(each->synced_index(), each->resumes_after() + 1) : each->last_index();
+    if (!MayResume(*each)) return each->last_index();
+    return std::max({each->synced_index(), each->last_index(), each->resumes_after() + 1});
   };
   // The log that begins earliest wins a tie, because it can continue an older backup.
   const auto rank = [&reach](const joining::Standing* each) { return std::pair(reach(each), ~each->log_start()); };
@@ -190,7 +199,7 @@ const joining::Standing* BestLogForRestore(const Fellows& fellows, uint64_t held
     // Only the headers of the archive have been read, so a log that reaches as far may stand in for a damaged file.
     if (reach(each) < fellows.BestArchivist().archived_index()) continue;
     // A later term may have replaced the entries that this log has in excess.
-    if (each->resumes_after() == 0 && fellows.Newest([each](const joining::Standing& other) {
+    if (!MayResume(*each) && fellows.Newest([each](const joining::Standing& other) {
           return other.log() == joining::Standing::SOUND && other.last_term() > each->last_term();
         }) != nullptr)
       continue;
@@ -199,16 +208,23 @@ const joining::Standing* BestLogForRestore(const Fellows& fellows, uint64_t held
   return best;
 }
 
-// Returns the member whose log begins earliest among those that lead up to the log of `holder`. A member that has
-// joined the cluster lacks the first entries.
-const joining::Standing& EarliestLogFor(const joining::Standing& holder, const Fellows& fellows) {
-  const joining::Standing* earliest = &holder;
+// Returns the other members whose logs a restore needs beside that of `holder`: all that may fill its damage, or else
+// the one that begins earliest. A member that has joined the cluster lacks the first entries.
+std::vector<const joining::Standing*> FurtherLogsFor(const joining::Standing& holder, const Fellows& fellows) {
+  std::vector<const joining::Standing*> further;
   for (const joining::Standing* const each : fellows.all()) {
-    if (each->log() == joining::Standing::SOUND && !each->is_outside() && each->founding_id() == holder.founding_id() &&
-        each->log_start() < earliest->log_start() && each->last_index() >= holder.log_start())
-      earliest = each;
+    if (each == &holder || each->log() == joining::Standing::MISSING || each->is_outside() || each->is_outdated() ||
+        each->founding_id() != holder.founding_id())
+      continue;
+    const bool leads_up = each->log() == joining::Standing::SOUND && each->last_index() >= holder.log_start();
+    if (MayResume(holder)) {
+      further.push_back(each);
+    } else if (leads_up && each->log_start() < (further.empty() ? holder : *further.front()).log_start()) {
+      further = {each};
+    }
   }
-  return *earliest;
+  std::ranges::sort(further, {}, &joining::Standing::name);
+  return further;
 }
 
 // Returns the process that has lost its place with later writes than `best` and the archive hold, or null. `best` may
@@ -236,7 +252,7 @@ void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
   if (const joining::Standing* const holder =
           BestLogForRestore(fellows, restored != nullptr ? restored->applied_index() : former_index);
       holder != nullptr) {
-    absl::StrAppend(&way->advice, HowToUseLog(*holder, EarliestLogFor(*holder, fellows), fellows.BestArchivist()),
+    absl::StrAppend(&way->advice, HowToUseLog(*holder, FurtherLogsFor(*holder, fellows), fellows.BestArchivist()),
                     ". Only if that fails, ");
   }
   if (former == nullptr) return;
@@ -381,28 +397,32 @@ bool HasLogForRestore(const joining::Standing& member) {
          (member.state() != joining::Standing::SOUND || member.resumes_after() != 0);
 }
 
-std::string HowToUseLog(const joining::Standing& member, const joining::Standing& earliest,
+std::string HowToUseLog(const joining::Standing& member, const std::vector<const joining::Standing*>& further,
                         const joining::Standing& archivist) {
   std::string how = archivist.archived_index() == 0
                         ? "restore a backup"
                         : absl::StrCat("restore the --archive-dir of ", archivist.name(), ", or a later backup,");
   absl::StrAppend(&how, " with --with-log and the data directory of ", member.name());
-  if (&earliest != &member && member.resumes_after() == 0)
-    absl::StrAppend(&how, ", and another --with-log and that of ", earliest.name());
+  uint64_t start = member.log_start();
+  for (const joining::Standing* const other : further) {
+    absl::StrAppend(&how, ", and another --with-log and that of ", other->name());
+    start = std::min(start, other->log_start());
+  }
   absl::StrAppend(&how, " ", kRestoreSection, ". That keeps the ");
   if (member.resumes_after() != 0) {
     absl::StrAppend(&how, "writes behind the damage, if the backup or archive reaches entry ", member.resumes_after());
-  } else if (earliest.log_start() <= 1) {
-    absl::StrAppend(&how, "writes up to entry ", member.last_index(),
-                    HaveSameOrigin(member.founding_id(), storage::EmptyBeginning())
-                        ? ", also without a backup"
-                        : ", if you have a backup, or the data from which the cluster was restored or imported");
-  } else {
-    absl::StrAppend(&how, "writes up to entry ", member.last_index(), ", if the backup or archive reaches entry ",
-                    earliest.log_start());
+    return how;
   }
-  if (member.log() == joining::Standing::DAMAGED && !HasState(member))
-    absl::StrAppend(&how, "; a backup from after the damage may keep more");
+  absl::StrAppend(&how, "writes up to entry ", member.last_index());
+  if (start > 1) {
+    absl::StrAppend(&how, ", if the backup or archive reaches entry ", start);
+  } else if (HaveSameOrigin(member.founding_id(), storage::EmptyBeginning())) {
+    how += ", also without a backup";
+  } else {
+    how += ", if you have a backup, or the data from which the cluster was restored or imported";
+  }
+  if (MayResume(member))
+    how += "; it keeps those behind the damage too, if any of these sources has the damaged entries";
   return how;
 }
 

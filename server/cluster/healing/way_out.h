@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 #include "server/cluster/healing/standing.h"
 
 namespace keel::server {
@@ -30,9 +31,9 @@ struct WayOut {
 };
 
 // Returns true if the member's log has entries that its own state does not lead up to. HowToUseLog() names the restore
-// that keeps them; the log of `earliest`, which may be `member`, leads up to them.
+// that keeps them; the logs of the `further` members lead up to them.
 bool HasLogForRestore(const joining::Standing& member);
-std::string HowToUseLog(const joining::Standing& member, const joining::Standing& earliest,
+std::string HowToUseLog(const joining::Standing& member, const std::vector<const joining::Standing*>& further,
                         const joining::Standing& archivist);
 
 // Returns nullopt if a member has a leader, or if `own` has no say. `token_file` is the value of --recover-file.

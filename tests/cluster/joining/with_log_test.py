@@ -8,7 +8,7 @@ import re
 import shutil
 import struct
 
-from harness import KEELCTL, b64, must, run, write
+from harness import KEELCTL, b64, leader_first, must, run, write
 from members import lose
 from outage_test import QUICK, OutageCase, kill, spoil_log
 
@@ -43,6 +43,44 @@ class WithLogTest(OutageCase):
         index = int(member.call("maintenance/status")["raftIndex"])
         file = pathlib.Path(member.settings["data-dir"], "log/HASHES")
         self.wait(lambda: file.exists() and any(each >= index for (each,) in struct.iter_unpack("<Q24x", file.read_bytes())))
+
+    def test_the_advice_names_all_damaged_logs_if_no_state_is_left(self):
+        keys = "FIRST", "SECOND", "THIRD", "kept"
+        members = self.launch(*self.static(3, "--archive-dir=archive", "--archive-interval=1h"))
+        for key in keys:
+            self.put(members[0], key)
+        for member in members:
+            self.assertTrue(self.has(member))
+            self.await_hash(member)
+        lose_states(*members)
+        for member, key in zip(members, keys):
+            spoil_log(member, key.encode())
+            member.launch()
+        logs = self.advice(r"--with-log and the data directory of (\w+), .* that of (\w+), .* that of (\w+) ", *members).groups()
+        kill(*members)
+        self.assertIn("restored 4 keys", restore(members[0], "restore", "--from=archive", log=" ".join(logs)))
+
+    def test_the_archive_shows_whether_a_recovery_has_left_one_write_behind(self):
+        for lags in False, True:
+            shutil.rmtree("archive", ignore_errors=True)
+            members = self.launch(*self.static(3, "--archive-dir=archive", "--archive-interval=1h"))
+            b, a, c = leader_first(members)
+            self.put(c)
+            self.wait(lambda: len(glob.glob("archive/*.base")) == 3)
+            bases = set(glob.glob("archive/*.base"))
+            if lags:
+                kill(c)
+                self.put(a, "behind")
+            a.stop()
+            kill(b, c)
+            c.set("--force-new-cluster")
+            self.put(*self.launch(c))
+            c.stop()
+            for base in set(glob.glob("archive/*.base")) - bases:  # It may or may not be from before the skip.
+                os.remove(base)
+            branches = re.findall(r"--history (\w+)", restore(*self.static(1), "restore", "--from=archive", log=""))
+            self.assertEqual(len(branches), lags)
+        self.assertIn("restored 2 keys", restore(*self.static(1), "restore", "--from=archive", f"--history={branches[0]}", log=""))
 
     def test_the_advice_adds_a_log_that_reaches_no_further_than_the_archive(self):
         (a,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
@@ -387,7 +425,7 @@ class WithLogTest(OutageCase):
         spoil_log(a, b"SPOILT")
         a.launch()
         c.launch()
-        self.advice(f"directory of {a.name} .* keeps the writes behind the damage, if the backup or archive reaches entry", a, c)
+        self.advice(f"directory of {a.name}, .* keeps the writes behind the damage, if the backup or archive reaches entry", a, c)
         kill(a, c)
         self.assertRegex(restore(c, "restore", log=a.name), "(?s)later entries behind damage.*restored 1 keys")
         self.assertRegex(restore(b, "snapshot", "restore", "backup", log=a.name), r"^replayed the log to entry \d+\nrestored 4 keys")
