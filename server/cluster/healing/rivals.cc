@@ -50,8 +50,9 @@ bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& 
 
 bool Compete(const joining::Standing& one, const joining::Standing& other) {
   const auto counts_on = [](const joining::Standing& lister, const joining::Standing& process) {
-    return absl::c_linear_search(lister.voters(), process.member_id()) || Claims(lister, process) ||
-           HasRecoveredFrom(lister, process);
+    // The same flags give the same member ids, so those count only beside a version that names no recovery.
+    const bool is_listed = IsOlderVersion(process) && absl::c_linear_search(lister.voters(), process.member_id());
+    return is_listed || Claims(lister, process) || HasRecoveredFrom(lister, process);
   };
   const bool is_unknown = !HasState(one) || one.founding_id() == 0 || other.founding_id() == 0;
   return is_unknown || one.founding_id() == other.founding_id() || counts_on(one, other) || counts_on(other, one);

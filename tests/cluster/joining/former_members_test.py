@@ -103,9 +103,12 @@ class FormerMembersTest(OutageCase):
             member.set(f"--data-dir={member.name}.new", "--form-empty")
         self.launch(*members)
         kill(*moved)
-        a.launch()
-        self.says(a, "no leader yet")
-        self.launch(b, c)
+        b.set("--initial-cluster=" + members[1].settings["initial-cluster"])  # It still names the old addresses.
+        for member in a, b:
+            kill(a)
+            member.launch()
+            self.says(member, "no leader yet")
+        self.launch(a, c)
         self.assertTrue(self.has(a))
 
     def test_a_moved_member_finds_its_cluster_through_a_peer_at_another_members_address(self):
