@@ -81,6 +81,11 @@ std::vector<PeerAddress> HintsOf(const Config& config, const Bootstrapped& membe
   const InitialIds first = ComputeIds(config);
   const bool as_founded = first.cluster_id == member.identity.cluster_id && first.self == member.identity.member_id;
   const bool flags_tell_more = config.initial_cluster_given && !as_founded;
+  // The others may have returned to their first addresses too, as when a change to TLS is undone.
+  const bool has_returned =
+      member.has_moved && std::ranges::any_of(config.initial_cluster, [&config](const InitialMember& initial) {
+        return initial.name == config.name && initial.peer_urls == config.initial_advertise_peer_urls;
+      });
   // Another member may have taken the address that this one has left.
   std::vector<Url> vacated;
   if (member.has_moved) {
@@ -99,7 +104,7 @@ std::vector<PeerAddress> HintsOf(const Config& config, const Bootstrapped& membe
     const bool is_named = std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(), is_it);
     PeerAddress hint{.id = raft::MemberId(record.id), .urls = {}};
     for (const InitialMember& initial : config.initial_cluster) {
-      if (!flags_tell_more || initial.name == config.name || (is_named && !is_it(initial))) continue;
+      if (!(flags_tell_more || has_returned) || initial.name == config.name || (is_named && !is_it(initial))) continue;
       for (const Url& url : initial.peer_urls) {
         if (!HasUrl(record, url)) hint.urls.push_back(url);
       }

@@ -102,14 +102,21 @@ TEST_F(PlainToTlsTest, AMemberThatHasMissedTheOthersChangeFindsThem) {
   AwaitSecureUrls(*Connect());
 }
 
-TEST_F(PlainToTlsTest, AllMembersChangeAtOnce) {
+TEST_F(PlainToTlsTest, AllMembersChangeAtOnceAndBack) {
   StartWithCertificates();
   for (int i = 0; i < cluster_->size(); ++i) Stop(i);
   for (int i = 0; i < cluster_->size(); ++i) {
     cluster_->SetFlags(i, SecureFlags(i));
     ASSERT_TRUE(cluster_->Start(i).ok());
   }
-  AwaitSecureUrls(*Connect());
+  for (int i = 0; i < cluster_->size(); ++i) AwaitSecureUrls(*Connect(cluster_->endpoint(i)));
+
+  for (int i = 0; i < cluster_->size(); ++i) Stop(i);
+  for (int i = 0; i < cluster_->size(); ++i) {
+    cluster_->SetFlags(i, {});
+    ASSERT_TRUE(cluster_->Start(i).ok());
+  }
+  WaitHealthy();
 }
 
 }  // namespace
