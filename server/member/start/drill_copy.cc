@@ -82,10 +82,16 @@ absl::Status CheckIsAtRest(const std::string& source) {
   return absl::FailedPreconditionError(absl::StrCat("--drill: ", log.message(), ", which `cp -aL` makes"));
 }
 
-// A restored directory does not know the ports of the member in whose place it lies, but that member's note does.
-absl::Status CheckIsNoLeftoverFlag(const Config& config) {
+// Older data does not know the present ports of its cluster's members, nor a restored directory those of the member in
+// whose place it lies. Their notes do.
+absl::Status CheckNotedPorts(const Config& config) {
+  std::string noted = ReadVolumeNote(config).value_or(VolumeNote()).ports;
+  const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);
+  for (const VolumeNote& note : ReadAllVolumeNotes()) {
+    if (identity.has_value() && note.cluster_id == identity->cluster_id) noted += note.ports;
+  }
   joining::Record record;
-  std::istringstream ports(ReadVolumeNote(config).value_or(VolumeNote()).ports);
+  std::istringstream ports(noted);
   for (uint32_t port = 0; ports >> port;) record.add_ports(port);
   const std::string shared = FindSharedAddress(config, record, nullptr);
   return shared.empty() ? absl::OkStatus() : absl::FailedPreconditionError(SharedAddressText(shared));
@@ -136,7 +142,7 @@ absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
   const auto read_starts = [&source] { return ReadSmallFile(source + "/" + storage::kIdentityName).value_or(""); };
   const std::string starts = read_starts();
   KEEL_RETURN_IF_ERROR(CheckIsAtRest(source));
-  KEEL_RETURN_IF_ERROR(CheckIsNoLeftoverFlag(config));
+  KEEL_RETURN_IF_ERROR(CheckNotedPorts(config));
   KEEL_ASSIGN_OR_RETURN(const std::vector<DrillFile> files, ListDrillFiles(source));
   if (files.empty())
     return absl::FailedPreconditionError(absl::StrCat("data directory ", source, " holds no member for --drill"));

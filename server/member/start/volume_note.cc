@@ -83,14 +83,6 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
   return note;
 }
 
-std::vector<VolumeNote> ReadAllVolumeNotes() {
-  std::vector<VolumeNote> notes;
-  for (const std::filesystem::path& path : ListCacheFiles(kVolumeNoteExtension)) {
-    if (std::optional<VolumeNote> note = ReadVolumeNoteAt(path); note.has_value()) notes.push_back(*std::move(note));
-  }
-  return notes;
-}
-
 // Returns true if the directory has run on this host and was deleted, as when a script wipes a test cluster.
 bool IsWipedHere(uint64_t directory_id, const std::vector<VolumeNote>& notes) {
   bool is_wiped = false;
@@ -127,6 +119,14 @@ std::set<std::string> MembersThatMayHaveData(const VolumeNote& note) {
 
 std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   return ReadVolumeNoteAt(CachePathOf(CacheNameOf(config) + kVolumeNoteExtension));
+}
+
+std::vector<VolumeNote> ReadAllVolumeNotes() {
+  std::vector<VolumeNote> notes;
+  for (const std::filesystem::path& path : ListCacheFiles(kVolumeNoteExtension)) {
+    if (std::optional<VolumeNote> note = ReadVolumeNoteAt(path); note.has_value()) notes.push_back(*std::move(note));
+  }
+  return notes;
 }
 
 std::set<std::string> FormerPeers(const Config& config) {

@@ -11,6 +11,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 #include "proto/joining.pb.h"
 #include "server/member/config.h"
 #include "server/member/start/mount_table.h"
@@ -46,6 +47,8 @@ struct VolumeNote {
 
 // Returns nullopt if the member has no note that can be read.
 std::optional<VolumeNote> ReadVolumeNote(const Config& config);
+// Returns the notes of all members that share this one's folder.
+std::vector<VolumeNote> ReadAllVolumeNotes();
 // These two write the note at a member's start, and keep it up to date. A failure stops nothing.
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
                  int64_t started_at);

@@ -36,6 +36,14 @@ class DrillTest(OutageCase):
         self.refuses(a, "remove --drill")
         self.advice("is a drill, so its writes end", self.drill(a.name))
 
+    def test_older_data_takes_no_port_to_which_its_member_has_moved(self):
+        (a,) = self.launch(*self.static(1))
+        a.stop()
+        shutil.copytree(a.name, "older")
+        a.url = f"http://127.0.0.1:{self.port()}"
+        a.up(f"--listen-client-urls={a.url}", f"--advertise-client-urls={a.url}").stop()
+        self.refuses(Server(self, "--drill", "--data-dir=older", f"--listen-client-urls={a.url}"), "an original member has that of")
+
     def test_no_directory_is_changed_whoever_has_run_on_it(self):
         a, _, _ = members = self.static(3, "--wal-dir={name}.wal")
         consul = f"http://127.0.0.1:{self.port()}"
