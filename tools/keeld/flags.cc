@@ -231,6 +231,9 @@ absl::Status ApplyFile(const std::string& path, CommandLine* line) {
   }
   if (!file->warning.empty()) line->warnings.push_back(absl::StrCat(path, ": ", file->warning));
   for (const std::string& key : file->unknown_keys) {
+    const std::string meant = absl::StrReplaceAll(absl::AsciiStrToLower(key), {{"_", "-"}});
+    if (line->action == CommandLine::Action::kCheck && meant != "config-file" && FindFlag(meant) != nullptr)
+      return absl::FailedPreconditionError(absl::StrCat(path, ": a start would ignore ", key, "; write ", meant));
     line->warnings.push_back(absl::StrCat("unrecognized key in ", path, ": ", key));
   }
   std::set<std::string> seen;

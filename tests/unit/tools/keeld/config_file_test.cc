@@ -116,6 +116,8 @@ TEST(ConfigFileTest, AMistypedKeyIsWarnedOfByName) {
   const std::string path = absl::StrCat(::testing::TempDir(), "keel-mistyped-", getpid(), ".yaml");
   std::ofstream(path) << "name: n1\ndata_dir: /var/lib/keel\nsocket-options: {reuse_port: true}\nempty:\n";
   const auto line = ParseCommandLine({"--config-file", path}, {});
+  EXPECT_THAT(std::string(ParseCommandLine({"--config-file", path, "--check"}, {}).status().message()),
+              HasSubstr("would ignore data_dir; write data-dir"));
   std::remove(path.c_str());
   ASSERT_TRUE(line.ok()) << line.status();
   EXPECT_EQ(line->config.name, "n1");
