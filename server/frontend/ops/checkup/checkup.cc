@@ -56,6 +56,16 @@ std::string FoundingOf(const MemberFacts& member) {
   return "";
 }
 
+// Messages go one way on each connection, so a member may hear its leader and still be unable to answer.
+bool LacksConnectionToLeader(const MemberFacts& member) {
+  if (!member.status.ok() || !member.metrics.ok()) return false;
+  const std::string leader = absl::StrCat(absl::Hex(member.status->leader));
+  return std::ranges::any_of(member.metrics->samples("etcd_network_active_peers"), [&leader](const auto& sample) {
+    const auto remote = sample.labels.find("Remote");
+    return remote != sample.labels.end() && remote->second == leader && sample.value == 0;
+  });
+}
+
 class Examination {
  public:
   explicit Examination(const ClusterFacts& facts) : facts_(facts) {}
@@ -249,7 +259,13 @@ class Examination {
       }
     }
     for (const MemberFacts& member : facts_.other_endpoints) {
-      if (!WhyWaiting(member).empty()) SayWaits(member);
+      if (!WhyWaiting(member).empty()) {
+        SayWaits(member);
+      } else if (member.status.ok() && member.status->leader == 0 &&
+                 std::ranges::count(facts_.members, member.status->header.member_id, &MemberFacts::id) == 0) {
+        Say(Severity::kWarning, "members", absl::StrCat(Named(member), " is up, but is no member and has no leader"),
+            "it may have been removed while it could not reach the others; its log says why it cannot");
+      }
     }
     const size_t count = facts_.members.size();
     SayOkUnlessFound("members", count == 1 ? "the only one answers" : absl::StrCat("all ", count, " answer"));
@@ -280,7 +296,7 @@ class Examination {
 
   // Whether a member takes part: it has the leader of the newest term, and what that has committed.
   bool Follows(const MemberFacts& member) const {
-    if (!member.status.ok()) return false;
+    if (!member.status.ok() || LacksConnectionToLeader(member)) return false;
     uint64_t term = 0;
     uint64_t leader = 0;
     uint64_t committed = 0;
@@ -374,6 +390,9 @@ class Examination {
         Say(Severity::kProblem, "leader", absl::StrCat(Named(member), " knows no leader"),
             "check whether it reaches the others on their peer URLs, and whether they reach it on those of `member "
             "list`; a restart of it corrects a wrong `member update`");
+      } else if (Votes(member) && LacksConnectionToLeader(member)) {
+        Say(Severity::kProblem, "leader", absl::StrCat(Named(member), " knows the leader, but cannot call it"),
+            "its log says why, in the line `peer not reachable`; check its peer certificates and the network");
       }
       leaders.insert(status.leader);
       terms.insert(status.raft_term);

@@ -86,6 +86,22 @@ TEST(CheckupTest, ADamagedLeaderThatNobodyCanFollowIsAnOutage) {
   EXPECT_EQ(std::ranges::count(Examine(facts), "recovery", &Finding::subject), 0);
 }
 
+TEST(CheckupTest, AVoterThatCannotCallItsLeaderDoesNotFollowIt) {
+  ClusterFacts facts = Healthy();
+  facts.members[2].metrics = MetricsPage::Parse("etcd_network_active_peers{Local=\"d\",Remote=\"c\"} 0\n");
+  EXPECT_EQ(Worst(Examine(facts)), Severity::kOk);
+  facts.members[2].metrics = MetricsPage::Parse("etcd_network_active_peers{Local=\"d\",Remote=\"b\"} 0\n");
+  const std::vector<Finding> findings = Examine(facts);
+  EXPECT_THAT(findings[1].text, HasSubstr("only 2 follow the leader"));
+  EXPECT_THAT(findings[2].text, HasSubstr("knows the leader, but cannot call it"));
+}
+
+TEST(CheckupTest, AnEndpointThatHasLostItsSeatUnawaresIsNamed) {
+  ClusterFacts facts = Healthy();
+  facts.other_endpoints = {{.name = "e", .endpoint = "e", .status = CheckedStatus{.header = {.member_id = 99}}}};
+  EXPECT_THAT(Examine(facts)[0].text, HasSubstr("is no member and has no leader"));
+}
+
 TEST(CheckupTest, AnAnswerCountsOnlyForTheMemberThatGaveIt) {
   ClusterFacts facts = Healthy();
   const MemberFacts first = facts.members[0];
