@@ -1,37 +1,20 @@
 #include "server/upkeep/archive/branches.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <functional>
 #include <iterator>
 #include <limits>
 #include <map>
 #include <set>
 #include <tuple>
+#include "server/upkeep/archive/contest.h"
+#include "server/upkeep/archive/file_facts.h"
+#include "server/upkeep/archive/skips.h"
 
 namespace keel::server::archive {
 namespace {
 
-using FileList = std::vector<const ArchiveFile*>;
-using FileSet = std::set<const ArchiveFile*>;
-
 constexpr int kAbandonedBranchesMax = 16;
-// A recovery or an accepted loss skips revisions. One piece never has this many writes.
-constexpr int64_t kSkippedRevisionsMin = 1'000'000;
-constexpr absl::Duration kContestedFor = absl::Hours(24);
-
-absl::Time EndTime(const ArchiveFile* file) { return file->header.last.time; }
-uint64_t FirstIndex(const ArchiveFile* file) { return file->header.first.position.index; }
-uint64_t EndTerm(const ArchiveFile* file) { return file->header.last.position.term; }
-uint64_t EndIndex(const ArchiveFile* file) { return file->header.last.position.index; }
-int64_t EndRevision(const ArchiveFile* file) { return file->header.last.position.revision; }
-bool HasSkip(const ArchiveFile* file) {
-  return EndRevision(file) - file->header.first.position.revision >= kSkippedRevisionsMin;
-}
-// Returns when the writer was last up to date with a quorum, by its own clock.
-absl::Time ServedTime(const ArchiveFile* file) {
-  return EndTime(file) - std::max(file->header.last.unconfirmed - kUpToDate, absl::ZeroDuration());
-}
 
 // Returns the earliest moment at which two of a directory's pieces begin. The directory has been set back to there.
 const Moment* FindBranchPoint(const FileList& own) {
@@ -99,91 +82,6 @@ FileSet FindSetBackFiles(const FileList& latest_first) {
   return abandoned;
 }
 
-// Returns the term in which the side of this skip has begun: with an election, and in a recovery with the removal of
-// the other members one term earlier.
-uint64_t FirstTermOfSide(const ArchiveFile* skip) {
-  return EndTerm(skip) - (skip->header.origin.member_directories.size() == 1 ? 1 : 0);
-}
-
-// Sorts the files around a point at which revisions were skipped into the side that has skipped and the rest.
-class Skip {
- public:
-  // REQUIRES: `after` is not empty.
-  Skip(const FileList& before, const FileList& after)
-      : side_(after),
-        time_(EndTime(std::ranges::min(after, {}, EndTime))),
-        first_(std::ranges::min(after, {}, EndIndex)->header.last.position) {
-    FileList skips;
-    std::ranges::copy_if(after, std::back_inserter(skips), HasSkip);
-    // A later skip, or a base alone, does not tell from which revision this one has begun.
-    std::erase_if(skips, [this](auto* file) { return file->header.first.position.revision >= first_.revision; });
-    if (!skips.empty()) {
-      const ArchiveFile* const shortest = std::ranges::max(skips, {}, FirstIndex);
-      revision_ = shortest->header.first.position.revision;
-      term_ = FirstTermOfSide(std::ranges::min(skips, {}, EndTerm));
-    }
-    for (const ArchiveFile* const file : before) {
-      const auto is_writer = [file](auto* skip) { return skip->name.directory_id == file->name.directory_id; };
-      (EndTerm(file) >= term_ && std::ranges::any_of(skips, is_writer) ? side_ : rest_).push_back(file);
-    }
-    shared_ = std::ranges::min(side_, {}, FirstIndex)->header.first.position;
-  }
-
-  const FileList& side() const { return side_; }
-  bool HasRival() const { return std::ranges::any_of(rest_, std::bind_front(&Skip::HasServedOn, this)); }
-
-  // Returns the files with entries that the skipping side lacks.
-  FileList LeftBehind() const {
-    FileList left;
-    std::ranges::copy_if(rest_, std::back_inserter(left),
-                         [this](auto* file) { return Differs(file) || HasServedOn(file); });
-    return left;
-  }
-
- private:
-  bool Differs(const ArchiveFile* file) const {
-    return EndIndex(file) > shared_.index &&
-           (EndIndex(file) >= first_.index || EndRevision(file) > revision_ || EndTerm(file) >= term_);
-  }
-  // The time alone proves nothing, because the writer's clock may be ahead.
-  bool HasServedOn(const ArchiveFile* file) const {
-    return ServedTime(file) > time_ &&
-           (Differs(file) || (EndIndex(file) > shared_.index && EndTerm(file) > shared_.term));
-  }
-
-  FileList side_;
-  FileList rest_;
-  const absl::Time time_;  // The skip is no later than these two.
-  const Position first_;
-  uint64_t term_ = first_.term;                             // The side's first one.
-  int64_t revision_ = std::numeric_limits<int64_t>::max();  // The last one before the skip.
-  Position shared_;                                         // The side's own entries come after it.
-};
-
-// Adds the files across the skips next to the `newest` file. The contradictions do not show them all: one side may end
-// beyond the other one's last entry, or within the piece that has the skip.
-void AddSideAcrossSkip(FileList files, const ArchiveFile* newest, FileSet* abandoned) {
-  std::ranges::sort(files, {}, EndRevision);
-  const auto skips = [](const ArchiveFile* a, const ArchiveFile* b) {
-    return std::abs(EndRevision(a) - EndRevision(b)) >= kSkippedRevisionsMin;
-  };
-  auto own = std::ranges::find(files, newest);
-  // Without a rival, the file only seems newer than the next skip.
-  while ((own = std::adjacent_find(own, files.end(), skips)) != files.end()) {
-    const Skip later({files.begin(), own + 1}, {own + 1, files.end()});
-    if (later.HasRival()) {
-      abandoned->insert(later.side().begin(), later.side().end());
-      break;
-    }
-    ++own;
-  }
-  if (own == files.end()) --own;
-  const auto first = std::adjacent_find(std::make_reverse_iterator(own + 1), files.rend(), skips);
-  if (first == files.rend()) return;
-  const FileList left = Skip({files.begin(), first.base() - 1}, {first.base() - 1, own + 1}).LeftBehind();
-  abandoned->insert(left.begin(), left.end());
-}
-
 // Adds the files that contradict a later one. Terms and revisions never fall along one log.
 void AddContradictedFiles(const FileList& latest_first, FileSet* abandoned) {
   const auto precedes = [](const Position& a, const Position& b) {
@@ -201,12 +99,19 @@ void AddContradictedFiles(const FileList& latest_first, FileSet* abandoned) {
   }
 }
 
-// Adds the files that do not belong to the side of the first one that is left.
+// Adds the files that do not belong to the side of the first one that is left. The contradictions do not show them all:
+// one side may end beyond the other one's last entry, or within the piece that has a skip.
 void AddOtherSide(FileList latest_first, FileSet* abandoned) {
-  std::erase_if(latest_first, [abandoned](const ArchiveFile* file) { return abandoned->contains(file); });
+  const auto is_abandoned = [abandoned](const ArchiveFile* file) { return abandoned->contains(file); };
+  std::erase_if(latest_first, is_abandoned);
   if (latest_first.empty()) return;
-  AddSideAcrossSkip(latest_first, latest_first.front(), abandoned);
-  AddContradictedFiles(latest_first, abandoned);
+  AddGivenUpSide(latest_first, latest_first.front(), abandoned);
+  // A side that was given up must be gone before the skip with which it has begun is looked at.
+  for (int64_t below = std::numeric_limits<int64_t>::max(); below > 0;) {
+    std::erase_if(latest_first, is_abandoned);
+    below = AddSideLeftBehind(latest_first, below, abandoned);
+    AddContradictedFiles(latest_first, abandoned);
+  }
 }
 
 // Returns the abandoned files and those that lead to them. The kept side may have written at the same time.
@@ -219,14 +124,6 @@ FileSet FilesOfBranch(FileList latest_first, const FileSet& abandoned) {
   AddOtherSide(latest_first, &foreign);
   std::erase_if(latest_first, [&](auto* file) { return foreign.contains(file) && !abandoned.contains(file); });
   return {latest_first.begin(), latest_first.end()};
-}
-
-FileList UsableFilesOf(const History& history) {
-  FileList files;
-  for (const ArchiveFile& file : history.files) {
-    if (file.is_usable()) files.push_back(&file);
-  }
-  return files;
 }
 
 // A member without a quorum writes files too, which say nothing about the side that serves. They count only if the
@@ -242,70 +139,6 @@ void SortByServedTime(FileList* latest_first) {
       continued.try_emplace({file->name.directory_id, FirstIndex(file), file->header.first.time}, time);
   }
   std::ranges::stable_sort(*latest_first, std::greater(), [&times](const ArchiveFile* file) { return times[file]; });
-}
-
-// Returns by how much the clocks behind `ours` are proven to be ahead of those behind `theirs`. A member that is up to
-// date cannot lack an entry that another one has applied.
-absl::Duration FindClockLead(FileList ours, FileList theirs) {
-  std::ranges::sort(ours, std::greater(), EndIndex);
-  std::ranges::sort(theirs, std::greater(), EndIndex);
-  absl::Duration lead = absl::ZeroDuration();
-  absl::Time applied = absl::InfiniteFuture();
-  auto later = theirs.begin();
-  for (const ArchiveFile* const file : ours) {
-    for (; later != theirs.end() && EndIndex(*later) > EndIndex(file); ++later)
-      applied = std::min(applied, EndTime(*later));
-    if (!file->is_base()) lead = std::max(lead, EndTime(file) - file->header.last.unconfirmed - applied);
-  }
-  return lead;
-}
-
-FileList FilesOfSameMembers(FileList files, const FileList& samples) {
-  std::set<uint64_t> directories;
-  for (const ArchiveFile* const file : samples) directories.insert(file->name.directory_id);
-  std::erase_if(files, [&directories](auto* file) { return !directories.contains(file->name.directory_id); });
-  return files;
-}
-
-// Returns true if the kept side may have begun before the other one has ended. Either both have served at once, or the
-// clocks disagree. A side that has gone on alone for long enough is beyond doubt.
-bool IsContested(const History& history, const History& branch) {
-  const FileList kept = UsableFilesOf(history);
-  std::set<uint64_t> ids;
-  for (const ArchiveFile* const file : kept) ids.insert(BranchIdOf(*file));
-  FileList left = UsableFilesOf(branch);
-  std::erase_if(left, [&ids](const ArchiveFile* file) { return ids.contains(BranchIdOf(*file)); });
-  if (left.empty()) return false;
-  const Position& shared = std::ranges::min(left, {}, FirstIndex)->header.first.position;
-  const auto is_shared = [&shared](auto* file) {
-    return EndIndex(file) <= shared.index && EndTerm(file) <= shared.term;
-  };
-  const auto is_beyond = [&shared](auto* file) { return EndRevision(file) - shared.revision >= kSkippedRevisionsMin; };
-  const bool has_skipped = std::ranges::any_of(kept, is_beyond);
-  const bool is_recovery = std::ranges::any_of(left, HasSkip);
-  const absl::Time forked = EndTime(std::ranges::min(left, {}, EndTime));
-  // Lagging members write files from before the fork for a while, so only these show that the kept side has served.
-  FileList own;
-  std::ranges::copy_if(kept, std::back_inserter(own), [&](const ArchiveFile* file) {
-    if (file->header.last.unconfirmed >= kNeverConfirmed || is_shared(file)) return false;
-    return has_skipped ? is_beyond(file) : ServedTime(file) > forked && (is_recovery || EndTerm(file) > shared.term);
-  });
-  if (own.empty()) return false;
-  FileList before = FilesOfSameMembers(kept, own);
-  const uint64_t own_term = EndTerm(std::ranges::min(own, {}, EndTerm));
-  std::erase_if(before, [&](const ArchiveFile* file) { return !is_shared(file) && EndTerm(file) >= own_term; });
-  const absl::Time ended = ServedTime(std::ranges::max(left, {}, ServedTime)) +
-                           FindClockLead(before, FilesOfSameMembers(UsableFilesOf(branch), left));
-  // A recovery has the operator's consent. Only a side that was down meanwhile, and then held an election, overrules
-  // it.
-  const auto resumes = [&](const ArchiveFile* file) {
-    const Moment& first = file->header.first;
-    return first.time < forked && ended < EndTime(file) && first.position.term < EndTerm(file);
-  };
-  const bool may_overrule = !is_recovery || has_skipped || std::ranges::any_of(kept, resumes);
-  const auto [first, last] = std::ranges::minmax(own, {}, ServedTime);
-  return (ServedTime(first) < ended || !may_overrule) &&
-         ServedTime(last) < std::max(ServedTime(first), ended) + kContestedFor;
 }
 
 std::optional<History> TakeAbandonedBranch(History* history) {

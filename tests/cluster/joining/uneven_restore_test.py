@@ -2,7 +2,16 @@
 
 import shutil
 
-from harness import AUTHORITY, KEELCTL, LOOPBACK, Server, certify, introduce, must, serving
+from harness import (
+    AUTHORITY,
+    KEELCTL,
+    LOOPBACK,
+    Server,
+    certify,
+    introduce,
+    must,
+    serving,
+)
 from members import lose
 from outage_test import QUICK, OutageCase, kill, set_aside
 from with_log_test import founding_flags

@@ -78,7 +78,7 @@ TEST_P(BranchesWithWrongClockTest, ARecoveryThatHasLostNothingIsKept) {
 
 TEST_P(BranchesWithWrongClockTest, ALostMemberNeverWinsUnasked) {
   Share(GetParam());
-  for (int second = 20; second <= 90; second += 10) Add(kOther, second, Old(3 * second));
+  for (int second = 20; second <= 90; second += 10) Add(kOther, second, Old(3UL * second));
   for (int second = 100; second <= 200; second += 10) Add(kSurvivor, second, Recovered(second));
   if (GetParam() <= 0) return ExpectKept(Recovered(200));
   ExpectTwoContestedSides();
@@ -139,14 +139,23 @@ TEST_F(BranchesTest, OrdinaryRecoveriesAreNotContested) {
   EXPECT_EQ(Separated().size(), 3U);
 }
 
+TEST_F(BranchesTest, OneWriteThatIsLeftBehindStaysListedAfterTheNextRecovery) {
+  Share();
+  Add(kOther, 20, Old(11));
+  Add(kSurvivor, 100, Recovered(15));
+  EXPECT_EQ(Separated().size(), 2U);
+  Add(kSurvivor, 200, {20, 4, 2 * kSkipped});
+  EXPECT_EQ(Separated().size(), 2U);
+}
+
 // The last file is that of a member which has been cut off, and the clocks differ by a little.
 TEST_F(BranchesTest, ABusyClusterHasOneBranch) {
   Share(/*others_clock_is_ahead_by=*/3);
   for (int step = 1; step <= 1000; ++step) {
-    Add(kSurvivor, 10 + 10 * step, Old(200'000 * step));
-    if (step <= 500) Add(kOther, 9 + 10 * step, Old(200'000 * step - 20'000));
+    Add(kSurvivor, 10 + 10 * step, Old(200'000UL * step));
+    if (step <= 500) Add(kOther, 9 + 10 * step, Old(200'000UL * step - 20'000));
   }
-  Add(kOther, 20'000, Old(200'000 * 500 - 20'000), absl::Seconds(15'000));
+  Add(kOther, 20'000, Old(200'000UL * 500 - 20'000), absl::Seconds(15'000));
   EXPECT_EQ(Kept().abandoned_id, 0U);
 }
 

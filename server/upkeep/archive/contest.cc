@@ -1,0 +1,76 @@
+#include "server/upkeep/archive/contest.h"
+
+#include <functional>
+#include <iterator>
+#include "server/upkeep/archive/branches.h"
+#include "server/upkeep/archive/file_facts.h"
+
+namespace keel::server::archive {
+namespace {
+
+constexpr absl::Duration kContestedFor = absl::Hours(24);
+
+// Returns by how much the clocks behind `ours` are proven to be ahead of those behind `theirs`. A member that is up to
+// date cannot lack an entry that another one has applied.
+absl::Duration FindClockLead(FileList ours, FileList theirs) {
+  std::ranges::sort(ours, std::greater(), EndIndex);
+  std::ranges::sort(theirs, std::greater(), EndIndex);
+  absl::Duration lead = absl::ZeroDuration();
+  absl::Time applied = absl::InfiniteFuture();
+  auto later = theirs.begin();
+  for (const ArchiveFile* const file : ours) {
+    for (; later != theirs.end() && EndIndex(*later) > EndIndex(file); ++later)
+      applied = std::min(applied, EndTime(*later));
+    if (!file->is_base()) lead = std::max(lead, EndTime(file) - file->header.last.unconfirmed - applied);
+  }
+  return lead;
+}
+
+FileList FilesOfSameMembers(FileList files, const FileList& samples) {
+  std::set<uint64_t> directories;
+  for (const ArchiveFile* const file : samples) directories.insert(file->name.directory_id);
+  std::erase_if(files, [&directories](auto* file) { return !directories.contains(file->name.directory_id); });
+  return files;
+}
+
+}  // namespace
+
+bool IsContested(const History& history, const History& branch) {
+  const FileList kept = UsableFilesOf(history);
+  std::set<uint64_t> ids;
+  for (const ArchiveFile* const file : kept) ids.insert(BranchIdOf(*file));
+  FileList left = UsableFilesOf(branch);
+  std::erase_if(left, [&ids](const ArchiveFile* file) { return ids.contains(BranchIdOf(*file)); });
+  if (left.empty()) return false;
+  const Position& shared = std::ranges::min(left, {}, FirstIndex)->header.first.position;
+  const auto is_shared = [&shared](auto* file) {
+    return EndIndex(file) <= shared.index && EndTerm(file) <= shared.term;
+  };
+  const auto is_beyond = [&shared](auto* file) { return EndRevision(file) - shared.revision >= kSkippedRevisionsMin; };
+  const bool has_skipped = std::ranges::any_of(kept, is_beyond);
+  const bool is_recovery = std::ranges::any_of(left, HasSkip);
+  const absl::Time forked = EndTime(std::ranges::min(left, {}, EndTime));
+  // Lagging members write files from before the fork for a while, so only these show that the kept side has served.
+  FileList own;
+  std::ranges::copy_if(kept, std::back_inserter(own), [&](const ArchiveFile* file) {
+    if (file->header.last.unconfirmed >= kNeverConfirmed || is_shared(file)) return false;
+    return has_skipped ? is_beyond(file) : ServedTime(file) > forked && (is_recovery || EndTerm(file) > shared.term);
+  });
+  if (own.empty()) return false;
+  FileList before = FilesOfSameMembers(kept, own);
+  const uint64_t own_term = EndTerm(std::ranges::min(own, {}, EndTerm));
+  std::erase_if(before, [&](const ArchiveFile* file) { return !is_shared(file) && EndTerm(file) >= own_term; });
+  const absl::Time ended = ServedTime(std::ranges::max(left, {}, ServedTime)) +
+                           FindClockLead(before, FilesOfSameMembers(UsableFilesOf(branch), left));
+  // A recovery has the operator's consent. A side overrules it only with a later election after a pause.
+  const auto resumes = [&](const ArchiveFile* file) {
+    const Moment& first = file->header.first;
+    return first.time < forked && ended < EndTime(file) && first.position.term < EndTerm(file);
+  };
+  const bool may_overrule = !is_recovery || has_skipped || std::ranges::any_of(kept, resumes);
+  const auto [first, last] = std::ranges::minmax(own, {}, ServedTime);
+  return (ServedTime(first) < ended || !may_overrule) &&
+         ServedTime(last) < std::max(ServedTime(first), ended) + kContestedFor;
+}
+
+}  // namespace keel::server::archive

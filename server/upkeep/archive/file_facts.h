@@ -1,0 +1,42 @@
+#pragma once
+
+// What a file's header says about the branch that it belongs to (branches.h). The files must be usable.
+
+#include <algorithm>
+#include <set>
+#include <vector>
+#include "server/upkeep/archive/catalog.h"
+
+namespace keel::server::archive {
+
+using FileList = std::vector<const ArchiveFile*>;
+using FileSet = std::set<const ArchiveFile*>;
+
+// A recovery or an accepted loss skips at least this many revisions.
+inline constexpr int64_t kSkippedRevisionsMin = 1'000'000;
+
+inline uint64_t FirstIndex(const ArchiveFile* file) { return file->header.first.position.index; }
+inline uint64_t EndIndex(const ArchiveFile* file) { return file->header.last.position.index; }
+inline uint64_t EndTerm(const ArchiveFile* file) { return file->header.last.position.term; }
+inline int64_t EndRevision(const ArchiveFile* file) { return file->header.last.position.revision; }
+inline absl::Time EndTime(const ArchiveFile* file) { return file->header.last.time; }
+
+// Returns when the writer was last up to date with a quorum, by its own clock.
+inline absl::Time ServedTime(const ArchiveFile* file) {
+  return EndTime(file) - std::max(file->header.last.unconfirmed - kUpToDate, absl::ZeroDuration());
+}
+
+inline bool HasSkip(const ArchiveFile* file) {
+  const auto entries = static_cast<int64_t>(EndIndex(file) - FirstIndex(file));
+  return EndRevision(file) - file->header.first.position.revision - entries >= kSkippedRevisionsMin;
+}
+
+inline FileList UsableFilesOf(const History& history) {
+  FileList files;
+  for (const ArchiveFile& file : history.files) {
+    if (file.is_usable()) files.push_back(&file);
+  }
+  return files;
+}
+
+}  // namespace keel::server::archive

@@ -1,0 +1,96 @@
+#include "server/upkeep/archive/skips.h"
+
+#include <functional>
+#include <iterator>
+#include <limits>
+
+namespace keel::server::archive {
+namespace {
+
+// Sorts the files around a point at which revisions were skipped into the side that has skipped and the rest.
+class Skip {
+ public:
+  // REQUIRES: `after` is not empty.
+  Skip(const FileList& before, const FileList& after)
+      : side_(after),
+        time_(EndTime(std::ranges::min(after, {}, EndTime))),
+        first_(std::ranges::min(after, {}, EndIndex)->header.last.position) {
+    FileList skips;
+    std::ranges::copy_if(after, std::back_inserter(skips), HasSkip);
+    // A later skip, or a base alone, does not tell from which revision this one has begun.
+    std::erase_if(skips, [this](auto* file) { return file->header.first.position.revision >= first_.revision; });
+    if (!skips.empty()) {
+      revision_ = std::ranges::max(skips, {}, FirstIndex)->header.first.position.revision;
+      is_recovery_ = skips.front()->header.origin.member_directories.size() == 1;
+      // The side begins with an election, and in a recovery with the removal of the other members one term earlier.
+      term_ = EndTerm(std::ranges::min(skips, {}, EndTerm)) - (is_recovery_ ? 1 : 0);
+    }
+    for (const ArchiveFile* const file : before) {
+      const auto is_writer = [file](auto* skip) { return skip->name.directory_id == file->name.directory_id; };
+      (EndTerm(file) >= term_ && std::ranges::any_of(skips, is_writer) ? side_ : rest_).push_back(file);
+    }
+    shared_ = std::ranges::min(side_, {}, FirstIndex)->header.first.position;
+  }
+
+  const FileList& side() const { return side_; }
+  bool HasRival() const { return std::ranges::any_of(rest_, std::bind_front(&Skip::HasServedOn, this)); }
+
+  // Returns the files with entries that the skipping side lacks.
+  FileList LeftBehind() const {
+    FileList left;
+    std::ranges::copy_if(rest_, std::back_inserter(left),
+                         [this](auto* file) { return Differs(file) || HasServedOn(file); });
+    return left;
+  }
+
+ private:
+  bool Differs(const ArchiveFile* file) const {
+    return EndIndex(file) > shared_.index && (EndIndex(file) >= first_.index || EndRevision(file) > revision_ ||
+                                              (is_recovery_ && EndTerm(file) >= term_));
+  }
+  // The time alone proves nothing, because the writer's clock may be ahead.
+  bool HasServedOn(const ArchiveFile* file) const {
+    return ServedTime(file) > time_ &&
+           (Differs(file) || (EndIndex(file) > shared_.index && EndTerm(file) > shared_.term));
+  }
+
+  FileList side_;
+  FileList rest_;
+  const absl::Time time_;  // The skip is no later than these two.
+  const Position first_;
+  bool is_recovery_ = false;
+  uint64_t term_ = first_.term;                             // The side's first one.
+  int64_t revision_ = std::numeric_limits<int64_t>::max();  // The last one before the skip.
+  Position shared_;                                         // The side's own entries come after it.
+};
+
+bool HasSkipBetween(const ArchiveFile* lower, const ArchiveFile* higher) {
+  return EndRevision(higher) - EndRevision(lower) >= kSkippedRevisionsMin;
+}
+
+}  // namespace
+
+void AddGivenUpSide(FileList files, const ArchiveFile* newest, FileSet* abandoned) {
+  std::ranges::sort(files, {}, EndRevision);
+  // Without a rival, the file only seems newer than the next skip.
+  for (auto last = std::ranges::find(files, newest); last + 1 != files.end(); ++last) {
+    if (!HasSkipBetween(*last, *(last + 1))) continue;
+    const Skip skip({files.begin(), last + 1}, {last + 1, files.end()});
+    if (skip.HasRival()) return abandoned->insert(skip.side().begin(), skip.side().end());
+  }
+}
+
+int64_t AddSideLeftBehind(FileList files, int64_t below, FileSet* abandoned) {
+  std::erase_if(files, [below](const ArchiveFile* file) { return EndRevision(file) >= below; });
+  std::ranges::sort(files, {}, EndRevision);
+  for (auto first = files.end(); first - files.begin() > 1;) {
+    --first;
+    if (!HasSkipBetween(*(first - 1), *first)) continue;
+    const FileList left = Skip({files.begin(), first}, {first, files.end()}).LeftBehind();
+    abandoned->insert(left.begin(), left.end());
+    return EndRevision(*first);
+  }
+  return 0;
+}
+
+}  // namespace keel::server::archive
