@@ -99,33 +99,6 @@ void AddContradictedFiles(const FileList& latest_first, FileSet* abandoned) {
   }
 }
 
-// Adds the files that do not belong to the side of the first one that is left. The contradictions do not show them all:
-// one side may end beyond the other one's last entry, or within the piece that has a skip.
-void AddOtherSide(FileList latest_first, FileSet* abandoned) {
-  const auto is_abandoned = [abandoned](const ArchiveFile* file) { return abandoned->contains(file); };
-  std::erase_if(latest_first, is_abandoned);
-  if (latest_first.empty()) return;
-  AddGivenUpSide(latest_first, latest_first.front(), abandoned);
-  // A side that was given up must be gone before the skip with which it has begun is looked at.
-  for (int64_t below = std::numeric_limits<int64_t>::max(); below > 0;) {
-    std::erase_if(latest_first, is_abandoned);
-    below = AddSideLeftBehind(latest_first, below, abandoned);
-    AddContradictedFiles(latest_first, abandoned);
-  }
-}
-
-// Returns the abandoned files and those that lead to them. The kept side may have written at the same time.
-FileSet FilesOfBranch(FileList latest_first, const FileSet& abandoned) {
-  const absl::Time end = EndTime(std::ranges::max(abandoned, {}, EndTime));
-  std::erase_if(latest_first, [end](const ArchiveFile* file) { return EndTime(file) > end; });
-  const auto own = std::ranges::find_if(latest_first, [&abandoned](auto* file) { return abandoned.contains(file); });
-  std::rotate(latest_first.begin(), own, own + 1);
-  FileSet foreign;
-  AddOtherSide(latest_first, &foreign);
-  std::erase_if(latest_first, [&](auto* file) { return foreign.contains(file) && !abandoned.contains(file); });
-  return {latest_first.begin(), latest_first.end()};
-}
-
 // A member without a quorum writes files too, which say nothing about the side that serves. They count only if the
 // member has gone on from them.
 void SortByServedTime(FileList* latest_first) {
@@ -141,25 +114,65 @@ void SortByServedTime(FileList* latest_first) {
   std::ranges::stable_sort(*latest_first, std::greater(), [&times](const ArchiveFile* file) { return times[file]; });
 }
 
-std::optional<History> TakeAbandonedBranch(History* history) {
-  FileList latest_first = UsableFilesOf(*history);
-  std::ranges::sort(latest_first, std::greater(),
+// Returns the files that are not on the branch of `end`, or on the one that has served last if that is null. The
+// contradictions do not show them all: a side may end beyond the other one's last entry, or within a piece with a skip.
+FileSet FindOtherBranches(FileList files, const ArchiveFile* end) {
+  std::ranges::sort(files, std::greater(),
                     [](const ArchiveFile* file) { return std::pair(EndTime(file), file->name.sequence); });
-  FileSet abandoned = FindSetBackFiles(latest_first);
-  SortByServedTime(&latest_first);
-  AddOtherSide(latest_first, &abandoned);
-  if (abandoned.empty()) return std::nullopt;
-  const ArchiveFile* const last = std::ranges::max(abandoned, {}, EndTime);
-  const FileSet of_branch = FilesOfBranch(latest_first, abandoned);
-  History branch{.id = BranchIdOf(*last), .cluster_id = history->cluster_id, .is_abandoned = true};
+  FileSet others = FindSetBackFiles(files);
+  SortByServedTime(&files);
+  std::ranges::stable_partition(files, [end](const ArchiveFile* file) { return file == end; });
+  const auto is_other = [&others](const ArchiveFile* file) { return others.contains(file); };
+  std::erase_if(files, is_other);
+  if (files.empty()) return others;
+  AddGivenUpSides(files, files.front(), /*needs_rival=*/end == nullptr, &others);
+  // A side that was given up must be gone before the skip with which it has begun is looked at.
+  for (int64_t below = std::numeric_limits<int64_t>::max(); below > 0;) {
+    std::erase_if(files, is_other);
+    below = AddSideLeftBehind(files, below, &others);
+    // Nothing may contradict the first piece of such a side, which would itself contradict the right files.
+    FileSet doomed = others;
+    AddContradictedFiles(files, &doomed);
+    AddBeginningsOfSides(files, doomed, &others);
+    AddContradictedFiles(files, &others);
+  }
+  return others;
+}
+
+// Takes the abandoned files out of `history`, and returns their branches, of which the oldest is first.
+std::vector<History> TakeAbandonedBranches(History* history) {
+  const FileList all = UsableFilesOf(*history);
+  const FileSet abandoned = FindOtherBranches(all, nullptr);
+  FileList left(abandoned.begin(), abandoned.end());
+  std::vector<History> branches;
+  for (int count = 0; count < kAbandonedBranchesMax && !left.empty(); ++count) {
+    const ArchiveFile* const end = std::ranges::max(
+        left, {}, [](const ArchiveFile* file) { return std::pair(EndTime(file), file->name.sequence); });
+    FileList files = all;
+    std::erase_if(files, [end](const ArchiveFile* file) { return EndTime(file) > EndTime(end); });
+    const FileSet others = FindOtherBranches(files, end);
+    std::erase_if(files, [&others](const ArchiveFile* file) { return others.contains(file); });
+    std::erase_if(left, [&](const ArchiveFile* file) { return file == end || !others.contains(file); });
+    History branch{.id = BranchIdOf(*end), .cluster_id = history->cluster_id, .is_abandoned = true};
+    for (const ArchiveFile* const file : files) branch.files.push_back(*file);
+    if (!branch.files.empty()) branches.insert(branches.begin(), std::move(branch));
+  }
+  if (branches.empty()) return branches;
   std::vector<ArchiveFile> kept;
   for (const ArchiveFile& file : history->files) {
-    if (of_branch.contains(&file)) branch.files.push_back(file);
     if (!abandoned.contains(&file)) kept.push_back(file);
   }
   history->files = std::move(kept);
-  history->abandoned_id = branch.id;
-  return branch;
+  return branches;
+}
+
+// Of several branches, a contested one matters most.
+void NoteBranches(const std::vector<History>& branches, History* history) {
+  for (const History& branch : branches) {
+    const bool is_contested = IsContested(*history, branch);
+    if (is_contested) history->contested_id = BranchIdOf(*std::ranges::max(UsableFilesOf(*history), {}, EndIndex));
+    if (is_contested || !history->is_contested()) history->abandoned_id = branch.id;
+  }
 }
 
 // A recovery removes the other members, and any accepted loss skips revisions.
@@ -200,16 +213,9 @@ void DropFilesAtForks(History* history) {
 void SeparateBranches(Catalog* catalog) {
   std::vector<History>& histories = catalog->histories;
   for (auto at = std::ssize(histories) - 1; at >= 0; --at) {
-    // An abandoned branch may itself have followed an earlier one.
-    int count = 0;
-    for (; count < kAbandonedBranchesMax; ++count) {
-      std::optional<History> branch = TakeAbandonedBranch(&histories[at]);
-      if (!branch.has_value()) break;
-      histories.insert(histories.begin() + at, *std::move(branch));
-    }
-    History& kept = histories[at + count];
-    if (count > 0 && IsContested(kept, histories[at + count - 1]))
-      kept.contested_id = BranchIdOf(*std::ranges::max(UsableFilesOf(kept), {}, EndIndex));
+    const std::vector<History> branches = TakeAbandonedBranches(&histories[at]);
+    NoteBranches(branches, &histories[at]);
+    histories.insert(histories.begin() + at, branches.begin(), branches.end());
   }
 }
 

@@ -10,16 +10,14 @@ namespace {
 // Sorts the files around a point at which revisions were skipped into the side that has skipped and the rest.
 class Skip {
  public:
-  // REQUIRES: `after` is not empty.
+  // REQUIRES: `after` is not empty, and has no further skip.
   Skip(const FileList& before, const FileList& after)
       : side_(after),
         time_(EndTime(std::ranges::min(after, {}, EndTime))),
         first_(std::ranges::min(after, {}, EndIndex)->header.last.position) {
     FileList skips;
     std::ranges::copy_if(after, std::back_inserter(skips), HasSkip);
-    // A later skip, or a base alone, does not tell from which revision this one has begun.
-    std::erase_if(skips, [this](auto* file) { return file->header.first.position.revision >= first_.revision; });
-    if (!skips.empty()) {
+    if (!skips.empty()) {  // The side may have begun to archive only after its skip.
       revision_ = std::ranges::max(skips, {}, FirstIndex)->header.first.position.revision;
       is_recovery_ = skips.front()->header.origin.member_directories.size() == 1;
       // The side begins with an election, and in a recovery with the removal of the other members one term earlier.
@@ -45,8 +43,7 @@ class Skip {
 
  private:
   bool Differs(const ArchiveFile* file) const {
-    return EndIndex(file) > shared_.index && (EndIndex(file) >= first_.index || EndRevision(file) > revision_ ||
-                                              (is_recovery_ && EndTerm(file) >= term_));
+    return EndIndex(file) >= first_.index || EndRevision(file) > revision_ || (is_recovery_ && EndTerm(file) >= term_);
   }
   // The time alone proves nothing, because the writer's clock may be ahead.
   bool HasServedOn(const ArchiveFile* file) const {
@@ -70,13 +67,38 @@ bool HasSkipBetween(const ArchiveFile* lower, const ArchiveFile* higher) {
 
 }  // namespace
 
-void AddGivenUpSide(FileList files, const ArchiveFile* newest, FileSet* abandoned) {
+void AddGivenUpSides(FileList files, const ArchiveFile* newest, bool needs_rival, FileSet* abandoned) {
   std::ranges::sort(files, {}, EndRevision);
-  // Without a rival, the file only seems newer than the next skip.
-  for (auto last = std::ranges::find(files, newest); last + 1 != files.end(); ++last) {
-    if (!HasSkipBetween(*last, *(last + 1))) continue;
-    const Skip skip({files.begin(), last + 1}, {last + 1, files.end()});
-    if (skip.HasRival()) return abandoned->insert(skip.side().begin(), skip.side().end());
+  const auto end_of_group = [&files](FileList::iterator file) {
+    const auto last = std::adjacent_find(file, files.end(), HasSkipBetween);
+    return last == files.end() ? last : last + 1;
+  };
+  auto first = end_of_group(std::ranges::find(files, newest));
+  FileList kept(files.begin(), first);
+  while (first != files.end()) {
+    const FileList group(first, end_of_group(first));
+    first += std::ssize(group);
+    // Without a rival, the file only seems newer than this skip.
+    if (const Skip skip(kept, group); !needs_rival || skip.HasRival())
+      abandoned->insert(skip.side().begin(), skip.side().end());
+    kept.insert(kept.end(), group.begin(), group.end());
+    std::erase_if(kept, [abandoned](const ArchiveFile* file) { return abandoned->contains(file); });
+  }
+}
+
+void AddBeginningsOfSides(const FileList& files, const FileSet& doomed, FileSet* abandoned) {
+  for (const ArchiveFile* const skip : files) {
+    if (!HasSkip(skip) || !doomed.contains(skip)) continue;
+    const auto shares_skip = [&](const ArchiveFile* file) {
+      return !doomed.contains(file) && !HasSkipBetween(file, skip) && !HasSkipBetween(skip, file);
+    };
+    if (std::ranges::any_of(files, shares_skip)) continue;
+    FileList before = files;
+    std::erase_if(before, [skip](const ArchiveFile* file) {
+      return !HasSkipBetween(file, skip) || EndTerm(file) > EndTerm(skip);
+    });
+    const FileList side = Skip(before, {skip}).side();
+    abandoned->insert(side.begin(), side.end());
   }
 }
 

@@ -7,8 +7,12 @@
 
 namespace keel::server::archive {
 
-// Adds the files of a side that has skipped beyond the `newest` of `files`, if the other side has served on since.
-void AddGivenUpSide(FileList files, const ArchiveFile* newest, FileSet* abandoned);
+// Adds the files of the sides that have skipped beyond the `newest` of `files`. If it `needs_rival`, a side counts only
+// if another one has served on since its skip.
+void AddGivenUpSides(FileList files, const ArchiveFile* newest, bool needs_rival, FileSet* abandoned);
+
+// Adds the files that lead from a fork to a skip, if the skip and all that follows it are `doomed`.
+void AddBeginningsOfSides(const FileList& files, const FileSet& doomed, FileSet* abandoned);
 
 // Adds the files that the last skip to a revision below `below` has left behind. Returns the first revision after that
 // skip, or zero if there is none.

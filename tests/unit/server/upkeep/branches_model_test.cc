@@ -19,30 +19,33 @@ class ArchivedOutage {
     for (uint64_t id = 1; id <= members_.size(); ++id) members_[id - 1].id = id;
     if (Chance(2))
       members_[random_() % 3].clock_offset = absl::Seconds(std::array{-3600, -100, 100, 3600}[random_() % 4]);
-    for (Member& member : members_) AddBase(&member, old_.back());
-    Elect(&old_);
-    for (Member& member : members_) AddPiece(&member, old_.back(), absl::ZeroDuration());
-    Serve(&old_, 0, 3);
-    recovered_ = old_;
-    shared_revision_ = old_.back().revision;
-    if (Chance(3)) Elect(&old_);
-    if (!Chance(4)) Serve(&old_, 1, 3);
-    now_ += absl::Minutes(1);
-    Recover();
-    Serve(&recovered_, 0, 1);
-    is_given_up_ = Chance(2);
-    if (!is_given_up_) return;
-    now_ += absl::Minutes(1);
-    Elect(&old_);
-    Serve(&old_, 1, 3);
+    for (Member& member : members_) AddBase(&member, wanted_.back());
+    Elect(&wanted_);
+    // Without two pieces of each member, as in a cluster's first seconds, nothing would show a wrong clock.
+    for (int round = 0; round < 2; ++round) {
+      Append(&wanted_, 0, 1);
+      for (Member& member : members_) AddPiece(&member, wanted_.back(), absl::ZeroDuration());
+    }
+    Serve(&wanted_, 0, 3);
+    LoseAllBut(0);
+    if (Chance(2)) {  // The recovery is given up.
+      now_ += absl::Minutes(1);
+      std::swap(wanted_, others_.back());
+      Elect(&wanted_);
+      Serve(&wanted_, 1, 3);
+      if (Chance(2)) LoseAllBut(1);
+    }
   }
 
   bool has_wrong_clock() const {
     return std::ranges::any_of(members_, [](const Member& each) { return each.clock_offset != absl::ZeroDuration(); });
   }
-  int64_t shared_revision() const { return shared_revision_; }
-  const Log& wanted() const { return is_given_up_ ? old_ : recovered_; }
-  const Log& other() const { return is_given_up_ ? recovered_ : old_; }
+  const Log& wanted() const { return wanted_; }
+  const std::vector<Log>& others() const { return others_; }
+  bool HasWritesOfItsOwn(const Log& log) const {
+    const auto fork = std::ranges::mismatch(log, wanted_).in1;
+    return ArchivedRevision(log) > (fork - 1)->revision;
+  }
   static bool Has(const Log& log, const Position& position) {
     return position.index <= log.size() && log[position.index - 1] == position;
   }
@@ -87,18 +90,24 @@ class ArchivedOutage {
     }
   }
 
-  void Recover() {
-    Member& survivor = members_[0];
-    if (Chance(2)) AddBase(&survivor, recovered_.back());
+  // The later members may go on for a while. Then they are lost, and this one is recovered.
+  void LoseAllBut(size_t number) {
+    Log& lost = others_.emplace_back(wanted_);
+    if (Chance(3)) Elect(&lost);
+    if (!Chance(4)) Serve(&lost, number + 1, 3);
+    now_ += absl::Minutes(1);
+    Member& survivor = members_[number];
+    if (Chance(2)) AddBase(&survivor, wanted_.back());
     survivor.directories = {survivor.id};
-    Append(&recovered_, 1, 0);
-    if (Chance(3)) AddPiece(&survivor, recovered_.back(), kNeverConfirmed);
-    Append(&recovered_, 1, 0);
-    Append(&recovered_, 0, 0);
-    if (Chance(2)) AddBase(&survivor, recovered_.back());
-    AddPiece(&survivor, recovered_.back(), Chance(2) ? kNeverConfirmed : absl::ZeroDuration());
-    Append(&recovered_, 0, 6'000'000'000'000);
-    AddPiece(&survivor, recovered_.back(), absl::ZeroDuration());
+    Append(&wanted_, 1, 0);
+    if (Chance(3)) AddPiece(&survivor, wanted_.back(), kNeverConfirmed);
+    Append(&wanted_, 1, 0);
+    Append(&wanted_, 0, 0);
+    if (Chance(2)) AddBase(&survivor, wanted_.back());
+    AddPiece(&survivor, wanted_.back(), Chance(2) ? kNeverConfirmed : absl::ZeroDuration());
+    Append(&wanted_, 0, absl::ToUnixSeconds(now_) * 100'000);
+    AddPiece(&survivor, wanted_.back(), absl::ZeroDuration());
+    Serve(&wanted_, number, number + 1);
   }
 
   Moment Stamp(const Member& member, const Position& position, absl::Duration unconfirmed) {
@@ -122,11 +131,9 @@ class ArchivedOutage {
 
   std::mt19937 random_;
   absl::Time now_ = absl::FromUnixSeconds(1'800'000'000);
-  std::array<Member, 3> members_;  // The first one is recovered.
-  Log old_ = {{1, 1, 1}};
-  Log recovered_;
-  int64_t shared_revision_ = 0;
-  bool is_given_up_ = false;
+  std::array<Member, 3> members_;
+  Log wanted_ = {{1, 1, 1}};
+  std::vector<Log> others_;
   History history_;
 };
 
@@ -158,12 +165,13 @@ TEST(BranchesModelTest, EachSideCanBeRestoredAndTheWrongOneNeverUnasked) {
     const ArchivedOutage outage(seed);
     const std::vector<History> histories = outage.Separated();
     SCOPED_TRACE(absl::StrCat("seed ", seed, TextOf(histories)));
-    ASSERT_LE(histories.size(), 2U);
+    ASSERT_LE(histories.size(), 1 + outage.others().size());
     const auto can_restore = [&](const ArchivedOutage::Log& log) {
       return std::ranges::any_of(histories, [&](const History& each) { return Restores(each, outage, log); });
     };
     ASSERT_TRUE(can_restore(outage.wanted()));
-    ASSERT_TRUE(outage.ArchivedRevision(outage.other()) <= outage.shared_revision() || can_restore(outage.other()));
+    for (const ArchivedOutage::Log& other : outage.others())
+      ASSERT_TRUE(!outage.HasWritesOfItsOwn(other) || can_restore(other));
     if (histories.back().is_contested()) ++contested;
     ASSERT_TRUE(histories.back().is_contested() ? outage.has_wrong_clock()
                                                 : Restores(histories.back(), outage, outage.wanted()));

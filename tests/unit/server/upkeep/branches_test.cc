@@ -101,6 +101,8 @@ TEST_F(BranchesTest, AMemberThatReturnsWithoutAQuorumOverrulesNoRecovery) {
   Add(kSurvivor, 110, Recovered(55));
   Add(kOther, 200, Old(60), kNeverConfirmed);
   ExpectKept(Recovered(55));
+  ASSERT_EQ(Separated().size(), 2U);
+  EXPECT_EQ(Separated()[0].files.back().header.last.position, Old(60));
 }
 
 TEST_F(BranchesTest, SidesThatServeAtOnceAreContestedUntilOneHasGoneOnAlone) {
