@@ -10,6 +10,7 @@
 #include "server/member/start/archive_reach.h"
 #include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/catalog.h"
+#include "server/upkeep/archive/contest.h"
 #include "storage/data_dir.h"
 
 namespace keel::server {
@@ -37,10 +38,14 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
                        " can be read, and it may have written last; see `keelctl archive "
                        "status`, and bring those files back, or move them away to give their writes up"));
     }
-    if (BeginOfHistory(other) >= begin || LastMomentOf(other).time <= begin) continue;
+    const bool overlaps = BeginOfHistory(other) < begin && begin < LastMomentOf(other).time;
+    if (!overlaps && !archive::MayBeSuccessor(other, last)) continue;
     return absl::FailedPreconditionError(absl::StrCat(
         "the clusters ", absl::Hex(other.id), " and ", absl::Hex(last.id),
-        " have written into the archive at the same time; choose one with `keelctl archive status`, restore one member "
+        overlaps
+            ? " have written into the archive at the same time"
+            : " are in the archive, and the first has the higher revision, although the clocks make it the earlier",
+        "; choose one with `keelctl archive status`, restore one member "
         "with `keelctl restore --history`, and let the others join it"));
   }
   return absl::OkStatus();

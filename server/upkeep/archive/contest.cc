@@ -33,7 +33,28 @@ FileList FilesOfSameMembers(FileList files, const FileList& samples) {
   return files;
 }
 
+// A recovery or a restore has the operator's consent. A side overrules it only if it was down meanwhile, and then held
+// an election.
+bool HasPausedFor(const FileList& files, absl::Time begin, absl::Time end) {
+  return std::ranges::any_of(files, [&](const ArchiveFile* file) {
+    const Moment& first = file->header.first;
+    return first.time < begin && end < EndTime(file) && first.position.term < EndTerm(file);
+  });
+}
+
 }  // namespace
+
+bool MayBeSuccessor(const History& other, const History& last) {
+  const FileList theirs = UsableFilesOf(other);
+  const FileList ours = UsableFilesOf(last);
+  if (theirs.empty() || ours.empty()) return false;
+  const ArchiveFile* const end = std::ranges::max(ours, {}, EndTime);
+  const absl::Time ended = EndTime(std::ranges::max(theirs, {}, EndTime));
+  const int64_t lead = EndRevision(std::ranges::max(theirs, {}, EndRevision)) - EndRevision(end);
+  const absl::Time began = std::max(ended, EndTime(std::ranges::min(ours, {}, EndTime)));
+  return lead >= kSkippedRevisionsMin && EndTime(end) < began + kContestedFor &&
+         !HasPausedFor(ours, EndTime(std::ranges::min(theirs, {}, EndTime)), ended);
+}
 
 bool IsContested(const History& history, const History& branch) {
   const FileList kept = UsableFilesOf(history);
@@ -48,13 +69,17 @@ bool IsContested(const History& history, const History& branch) {
   };
   const auto is_beyond = [&shared](auto* file) { return EndRevision(file) - shared.revision >= kSkippedRevisionsMin; };
   const bool has_skipped = std::ranges::any_of(kept, is_beyond);
-  const bool is_recovery = std::ranges::any_of(left, HasSkip);
+  // The archive may have begun after the skip, or the retention may have removed it.
+  const bool is_recovery =
+      std::ranges::any_of(left, HasSkip) ||
+      shared.revision - EndRevision(std::ranges::max(kept, {}, EndRevision)) >= kSkippedRevisionsMin;
   const absl::Time forked = EndTime(std::ranges::min(left, {}, EndTime));
   // Lagging members write files from before the fork for a while, so only these show that the kept side has served.
   FileList own;
   std::ranges::copy_if(kept, std::back_inserter(own), [&](const ArchiveFile* file) {
-    if (file->header.last.unconfirmed >= kNeverConfirmed || is_shared(file)) return false;
-    return has_skipped ? is_beyond(file) : ServedTime(file) > forked && (is_recovery || EndTerm(file) > shared.term);
+    if (file->header.last.unconfirmed >= kNeverConfirmed) return false;
+    if (has_skipped) return is_beyond(file);
+    return ServedTime(file) > forked && (is_recovery || EndTerm(file) > shared.term);
   });
   if (own.empty()) return false;
   FileList before = FilesOfSameMembers(kept, own);
@@ -62,12 +87,7 @@ bool IsContested(const History& history, const History& branch) {
   std::erase_if(before, [&](const ArchiveFile* file) { return !is_shared(file) && EndTerm(file) >= own_term; });
   const absl::Time ended = ServedTime(std::ranges::max(left, {}, ServedTime)) +
                            FindClockLead(before, FilesOfSameMembers(UsableFilesOf(branch), left));
-  // A recovery has the operator's consent. A side overrules it only with a later election after a pause.
-  const auto resumes = [&](const ArchiveFile* file) {
-    const Moment& first = file->header.first;
-    return first.time < forked && ended < EndTime(file) && first.position.term < EndTerm(file);
-  };
-  const bool may_overrule = !is_recovery || has_skipped || std::ranges::any_of(kept, resumes);
+  const bool may_overrule = !is_recovery || has_skipped || HasPausedFor(kept, forked, ended);
   const auto [first, last] = std::ranges::minmax(own, {}, ServedTime);
   return (ServedTime(first) < ended || !may_overrule) &&
          ServedTime(last) < std::max(ServedTime(first), ended) + kContestedFor;

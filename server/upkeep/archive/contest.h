@@ -8,4 +8,8 @@ namespace keel::server::archive {
 // once, or the clocks disagree. A side that has gone on alone for a day is beyond doubt. It does no I/O.
 bool IsContested(const History& history, const History& branch);
 
+// Returns true if the cluster `other` may have been restored from the one that seems to have written `last`. It has
+// skipped beyond that one's revisions, so only the clocks say that it is the earlier one.
+bool MayBeSuccessor(const History& other, const History& last);
+
 }  // namespace keel::server::archive

@@ -58,7 +58,7 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
         is_id && std::any_of(history.files.begin(), history.files.end(), [id](const ArchiveFile& file) {
           return file.name.directory_id == id || file.name.cluster_id == id;
         });
-    if (wanted.empty() || is_named) fitting.push_back(&history);
+    if (wanted.empty() || is_named || (is_id && history.id == id)) fitting.push_back(&history);
   }
   // The cold files of a former member look like a history of their own.
   if (!std::ranges::all_of(fitting, &History::is_cold))

@@ -1,6 +1,5 @@
 #include "server/upkeep/archive/skips.h"
 
-#include <functional>
 #include <iterator>
 #include <limits>
 
@@ -31,7 +30,10 @@ class Skip {
   }
 
   const FileList& side() const { return side_; }
-  bool HasRival() const { return std::ranges::any_of(rest_, std::bind_front(&Skip::HasServedOn, this)); }
+  // A clock that is ahead can feign a rival, which contest.h then finds out.
+  bool HasRival() const {
+    return std::ranges::any_of(rest_, [this](const ArchiveFile* file) { return ServedTime(file) > time_; });
+  }
 
   // Returns the files with entries that the skipping side lacks.
   FileList LeftBehind() const {
@@ -45,10 +47,8 @@ class Skip {
   bool Differs(const ArchiveFile* file) const {
     return EndIndex(file) >= first_.index || EndRevision(file) > revision_ || (is_recovery_ && EndTerm(file) >= term_);
   }
-  // The time alone proves nothing, because the writer's clock may be ahead.
   bool HasServedOn(const ArchiveFile* file) const {
-    return ServedTime(file) > time_ &&
-           (Differs(file) || (EndIndex(file) > shared_.index && EndTerm(file) > shared_.term));
+    return ServedTime(file) > time_ && EndIndex(file) > shared_.index && EndTerm(file) > shared_.term;
   }
 
   FileList side_;

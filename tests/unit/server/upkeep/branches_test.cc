@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <algorithm>
 #include <map>
+#include "server/upkeep/archive/contest.h"
 
 namespace keel::server::archive {
 namespace {
@@ -37,6 +38,7 @@ class BranchesTest : public ::testing::Test {
     history_.files.push_back({.name = FileName::Of(header), .checked = Checked::kHeader, .header = header});
   }
 
+  History TakeFiles() { return std::exchange(history_, {}); }
   std::vector<History> Separated() const {
     Catalog catalog{.histories = {history_}};
     std::ranges::stable_sort(catalog.histories[0].files, {}, [](const auto& file) { return file.name.last_index; });
@@ -69,9 +71,10 @@ class BranchesTest : public ::testing::Test {
 
 class BranchesWithWrongClockTest : public BranchesTest, public ::testing::WithParamInterface<int> {};
 
-TEST_P(BranchesWithWrongClockTest, ARecoveryThatHasLostNothingIsKept) {
+TEST_P(BranchesWithWrongClockTest, ARecoveryThatHasLostNothingIsNeverOverruled) {
   Share(GetParam());
   for (int second = 100; second <= 200; second += 10) Add(kSurvivor, second, Recovered(second));
+  if (GetParam() > 200) return ExpectTwoContestedSides();
   ExpectKept(Recovered(200));
   EXPECT_EQ(Kept().abandoned_id, 0U);
 }
@@ -148,6 +151,35 @@ TEST_F(BranchesTest, OneWriteThatIsLeftBehindStaysListedAfterTheNextRecovery) {
   EXPECT_EQ(Separated().size(), 2U);
   Add(kSurvivor, 200, {20, 4, 2 * kSkipped});
   EXPECT_EQ(Separated().size(), 2U);
+}
+
+TEST_F(BranchesTest, AnIdleSideThatOutlastsARecoveryContestsIt) {
+  Share();
+  Add(kSurvivor, 100, Recovered(20));
+  Add(kOther, 110, Old(10));
+  ExpectTwoContestedSides();
+}
+
+TEST_F(BranchesTest, SidesWithoutASharedFileAreSeparated) {
+  Add(kSurvivor, 100, Recovered(60));
+  Add(kSurvivor, 110, Recovered(70));
+  Add(kOther, 200, Old(15, 3));
+  Add(kOther, 210, Old(20, 3));
+  ExpectTwoContestedSides();
+}
+
+TEST_F(BranchesTest, AClusterThatOnlySeemsToOutlastItsRestoreDoesNotFollowIt) {
+  Add(kJoiner, 100, Old(10));
+  Add(kJoiner, 110, Recovered(20));
+  const History restored = TakeFiles();
+  Share(/*others_clock_is_ahead_by=*/3600);
+  History original = TakeFiles();
+  EXPECT_TRUE(MayBeSuccessor(restored, original));
+  EXPECT_FALSE(MayBeSuccessor(original, restored));
+
+  Add(kSurvivor, 200, Old(12, 3));  // It has paused, and the restore has been given up.
+  original.files.push_back(TakeFiles().files.back());
+  EXPECT_FALSE(MayBeSuccessor(restored, original));
 }
 
 // The last file is that of a member which has been cut off, and the clocks differ by a little.
