@@ -15,7 +15,8 @@ void NoteKnownUrls(const joining::Standing& member, joining::Record* record);
 // Returns the URLs that `own` remembers, and no longer lists.
 std::set<std::string> FormerUrls(const joining::Standing& own);
 
-// Returns true if the process at a former URL still counts on the cluster of `own`. Any other one is left in peace,
+// Returns true if the process at a former URL still counts on the cluster of `own`, or `own` has been
+// recovered from its founding. Any other one is left in peace,
 // because the address may have passed to another cluster, or the data may have been made into one.
 bool IsStraggler(const joining::Standing& own, const joining::Standing& process);
 

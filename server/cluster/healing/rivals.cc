@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include "absl/algorithm/container.h"
+#include "server/cluster/healing/known_urls.h"
 
 namespace keel::server {
 namespace {
@@ -43,9 +44,16 @@ bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& 
     return listed.id() == founder.member_id() && listed.directory_id() != 0 &&
            listed.directory_id() != founder.directory_id();
   };
-  return founder.founding_id() != lister.founding_id() && IsOnlyVoter(founder) && !founder.has_recovery() &&
-         !founder.owes_rollback() && founder.rollback_index() == 0 && lister.voters_size() > 2 &&
-         absl::c_any_of(lister.members(), is_former_self);
+  if (founder.founding_id() == lister.founding_id() || founder.has_recovery() || founder.owes_rollback() ||
+      founder.rollback_index() != 0 || absl::c_none_of(lister.members(), is_former_self))
+    return false;
+  if (IsOnlyVoter(founder)) return lister.voters_size() > 2;
+  const auto has_left = [](const joining::Standing& one, const joining::Standing& other) {
+    const std::set<std::string> former = FormerUrls(one);
+    return absl::c_any_of(other.peer_urls(), [&former](const std::string& url) { return former.contains(url); });
+  };
+  const auto has_not_started = [](const joining::Standing::Member& listed) { return listed.directory_id() == 0; };
+  return has_left(lister, founder) && !has_left(founder, lister) && absl::c_any_of(founder.members(), has_not_started);
 }
 
 bool Compete(const joining::Standing& one, const joining::Standing& other) {

@@ -17,8 +17,9 @@ struct Tenure {
 };
 Tenure TenureOf(const Fellows& side);
 
-// Returns true if `founder` is a member of the cluster of `lister` that has lost its directory, and has begun empty and
-// alone under its first flags. Nobody has consented to that, so it outranks no majority, however long it has served.
+// Returns true if `founder` is a member of the cluster of `lister` that has lost its directory, and has begun empty
+// under its first flags: alone, or on a retired host while some of those members are missing. Nobody has consented to
+// that, so it outranks no majority, however long it has served.
 bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& lister);
 
 // Returns false if `other` is of a cluster that only has the same id, because old flags have been used again at retired

@@ -225,10 +225,12 @@ absl::Duration Lookout::SurveyInterval() const {
   const raft::Membership membership = parts_.member->node->status().core.membership;
   if (std::ranges::any_of(membership.voters, [this](raft::MemberId id) { return !IsConnected(id.value()); }))
     return kSurveyIntervalForRivals;
-  // With --join, the volume of a member that leads alone may be that of another cluster. After a recovery, the members
-  // that were given up may serve on, and do not call one that they have removed.
-  return (!config_.join.empty() || data_.is_forced) && parts_.network->connected() == 0 ? kSurveyIntervalAlone
-                                                                                        : absl::InfiniteDuration();
+  if (parts_.network->connected() > 0) return absl::InfiniteDuration();
+  // After a recovery, the members that were given up may serve on, and do not call one that they have removed or that
+  // has moved.
+  if (data_.join_file->record().has_recovery()) return kSurveyIntervalForRivals;
+  // With --join, the volume of a member that leads alone may be that of another cluster.
+  return config_.join.empty() ? absl::InfiniteDuration() : kSurveyIntervalAlone;
 }
 
 bool Lookout::IsConnected(uint64_t member_id) const {

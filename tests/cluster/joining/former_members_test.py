@@ -111,6 +111,37 @@ class FormerMembersTest(OutageCase):
         self.launch(a, c)
         self.assertTrue(self.has(a))
 
+    def test_an_empty_cluster_of_retired_hosts_yields_although_it_has_started_first(self):
+        a, b, c = self.launch(*self.static(3))
+        self.put(c)
+        moved = []
+        for member in a, b:
+            moved += self.launch(self.moved(member))
+            self.wait(lambda: all(each.peer_url in str(listed(lister)) for each in moved for lister in (c, *moved)))
+        for member in c, *moved:
+            member.stop()
+        for member in a, b:
+            member.set(f"--data-dir={member.name}.new")
+        self.launch(a, b)
+        for member in c, *moved:
+            member.launch()
+        self.wait(lambda: all("this member stops serving" in member.log() and member.probe("/readyz") != 200 for member in (a, b)))
+        self.assertTrue(all(map(self.has, (c, *moved))))
+
+    def test_given_up_members_stop_although_the_recovered_one_has_moved_and_restarted(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(b, c)
+        recovered = self.moved(a)
+        recovered.set("--force-new-cluster")
+        self.put(*self.launch(recovered))
+        recovered.stop()
+        recovered.set("--force-new-cluster=false", f"--initial-cluster={a.name}={recovered.peer_url}", "--initial-cluster-state=existing")
+        self.put(*self.launch(recovered))
+        for member in b, c:
+            member.launch()
+        self.wait(lambda: all(member.process.poll() is not None or "this member stops serving" in member.log() for member in (b, c)))
+        self.assertTrue(self.has(recovered))
+
     def test_a_moved_member_finds_its_cluster_through_a_peer_at_another_members_address(self):
         a, b, c = self.launch(*self.static(3))
         new_a, new_b, _ = (self.moved(member) for member in (a, b, c))
