@@ -462,7 +462,7 @@ class StartRules {
     const Standing* const newer =
         fellows_.Newest([kept](const Standing& other) { return HasToken(other) && LogEnd(other) > LogEnd(*kept); });
     if (newer != nullptr) return newer->name() + " holds later writes";
-    if (const Standing* const restored = fellows_.RestoredBeyond(kept->last_index()); restored != nullptr)
+    if (const Standing* const restored = fellows_.RestoredBeyond(fellows_.LastValidIndex(*kept)); restored != nullptr)
       return restored->name() + " has been restored from a backup with later writes";
     // Two recoveries would make two clusters. Of equal logs, all members choose the same one.
     const Standing* const chosen = fellows_.Newest([this](const Standing& other) {
@@ -471,7 +471,7 @@ class StartRules {
     if (AsksToRecover() && chosen != &own_) return chosen->name() + " holds the same writes, and recovers with them";
     // A token comes with advice that names this loss, but the flag does not.
     const Standing* const further = fellows_.Newest([this](const Standing& other) {
-      return &other != &own_ && other.log() != Standing::SOUND && other.synced_index() > own_.last_index();
+      return &other != &own_ && other.log() != Standing::SOUND && other.synced_index() > fellows_.LastValidIndex(own_);
     });
     if (IsForced() && further != nullptr) return TroubleOf(*further) + ", but it has had later writes";
     if (const std::vector<std::string> urls = BarredVoters(own_, survey_);

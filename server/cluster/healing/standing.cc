@@ -318,8 +318,9 @@ const Standing* Fellows::BestVoter() const {
 }
 
 bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const {
-  if (member.archived_index() > best.last_index()) return true;
-  const bool has_had_more = member.synced_index() > best.last_index();
+  const uint64_t held = LastValidIndex(best);
+  if (member.archived_index() > held || member.archive_has_later_history()) return true;
+  const bool has_had_more = member.synced_index() > held;
   if (member.is_set_back()) {
     const auto answers = [this](const std::string& name) {
       return std::ranges::count(all_, name, &Standing::name) > 0;
@@ -338,11 +339,10 @@ const Standing* Fellows::ProofOfGoingBack() const {
   // A leader that has not answered may hold more than its followers.
   if (Newest(&Standing::has_leader) != nullptr && Newest(&Standing::leads) == nullptr) return nullptr;
   const bool serves = Newest(&Standing::has_leader) != nullptr;
-  return Newest([best, serves](const Standing& member) {
+  return Newest([best, serves, held = LastValidIndex(*best)](const Standing& member) {
     if (!member.is_set_back()) return false;
     if (&member == best) return member.forgotten_index() > 0 || member.has_missed_rollback();
-    const bool has_had_more =
-        member.forgotten_index() > best->last_index() || (member.has_missed_rollback() && !serves);
+    const bool has_had_more = member.forgotten_index() > held || (member.has_missed_rollback() && !serves);
     // A rollback since the copy was made explains a shorter log.
     return has_had_more && best->rollback_index() <= member.last_index();
   });
@@ -376,6 +376,20 @@ const Standing* Fellows::LongestOfFork() const {
 const Standing* Fellows::RestoredBeyond(uint64_t index) const {
   const auto best = std::ranges::max_element(restored_, {}, &Standing::applied_index);
   return best != restored_.end() && (*best)->applied_index() > index ? *best : nullptr;
+}
+
+uint64_t Fellows::LastValidIndex(const Standing& member) const {
+  uint64_t valid = member.last_index();
+  const auto heed = [&](uint64_t term, uint64_t index) {
+    if (term > member.last_term() && index > 0) valid = std::min(valid, index - 1);
+  };
+  for (const Standing* const other : Archivists()) heed(other->archived_term(), other->archived_index());
+  for (const Standing* const other : restored_) heed(other->last_term(), other->applied_index());
+  for (const Standing* const other : all_) {
+    heed(other->forgotten_term(), other->forgotten_index());
+    for (const joining::Ancestry::Term& term : other->ancestry().terms()) heed(term.term(), term.first_index());
+  }
+  return valid;
 }
 
 const Standing* Fellows::NewestFormerMember(const Standing& member) const {

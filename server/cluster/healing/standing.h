@@ -121,6 +121,9 @@ class Fellows {
   const joining::Standing* LongestOfFork() const;
   // Returns a freshly restored member whose backup reaches beyond the entry `index`, or null.
   const joining::Standing* RestoredBeyond(uint64_t index) const;
+  // Returns the member's last entry, or an earlier one if a later term is known to have committed others in the place
+  // of its last ones. The log of a former leader can be the longest one, and still lack writes.
+  uint64_t LastValidIndex(const joining::Standing& member) const;
   // Returns the process with the newest Standing.former_data of the founding of `member`, or null. If the cluster
   // cannot go on from `member`, the data of another founding is better than none.
   const joining::Standing* NewestFormerMember(const joining::Standing& member) const;

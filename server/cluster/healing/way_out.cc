@@ -74,8 +74,9 @@ std::vector<std::string> AbsentMembers(const Fellows& fellows) {
 
 std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<std::string>& absent) {
   std::string loss = absl::StrCat("That loses any write after entry ", index);
-  const auto reach = [](const joining::Standing* member) {
-    return std::max(member->synced_index(), member->last_index());
+  const auto reach = [&fellows](const joining::Standing* member) {
+    const uint64_t valid = fellows.LastValidIndex(*member);
+    return valid < member->last_index() ? valid : std::max(member->synced_index(), valid);
   };
   const joining::Standing* const furthest = *std::ranges::max_element(fellows.all(), {}, reach);
   if (reach(furthest) > index) {
@@ -187,15 +188,16 @@ bool MayResume(const joining::Standing& member) {
 const joining::Standing* BestLogForRestore(const Fellows& fellows, uint64_t held) {
   const joining::Standing* const sound = fellows.Newest(
       [](const joining::Standing& each) { return each.state() == joining::Standing::SOUND && HasToken(each); });
-  const auto reach = [](const joining::Standing* each) {
-    if (!MayResume(*each)) return each->last_index();
+  if (sound != nullptr) held = std::max(held, fellows.LastValidIndex(*sound));
+  const auto reach = [&fellows](const joining::Standing* each) {
+    if (!MayResume(*each)) return fellows.LastValidIndex(*each);
     return std::max({each->synced_index(), each->last_index(), each->resumes_after() + 1});
   };
   // The log that begins earliest wins a tie, because it can continue an older backup.
   const auto rank = [&reach](const joining::Standing* each) { return std::pair(reach(each), ~each->log_start()); };
   const joining::Standing* best = nullptr;
   for (const joining::Standing* const each : fellows.all()) {
-    if (!HasLogForRestore(*each) || reach(each) <= std::max(held, sound != nullptr ? sound->last_index() : 0)) continue;
+    if (!HasLogForRestore(*each) || reach(each) <= held) continue;
     // Only the headers of the archive have been read, so a log that reaches as far may stand in for a damaged file.
     if (reach(each) < fellows.BestArchivist().archived_index()) continue;
     // A later term may have replaced the entries that this log has in excess.
@@ -282,10 +284,17 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     absl::StrAppend(&way->advice, "copy the keys out of ", holder->name(),
                     " with `keelctl get --consistency=s`, because only its process still has that state. Then ");
   }
-  AdviseBetterRestores(fellows, way);
   const joining::Standing& archivist = fellows.BestArchivist();
   const joining::Standing* const best = fellows.Newest(HasToken);
-  const uint64_t held = std::max<uint64_t>(archivist.archived_index(), best != nullptr ? best->last_index() : 0);
+  const uint64_t valid = best != nullptr ? fellows.LastValidIndex(*best) : 0;
+  const uint64_t held = std::max(archivist.archived_index(), valid);
+  if (const joining::Standing* const spooler = std::ranges::max(fellows.all(), {}, &joining::Standing::spooled_index);
+      spooler->spooled_index() > held) {
+    absl::StrAppend(&way->advice, "copy archive/*.piece from the data directory of ", spooler->name(),
+                    " into the archive, because those files reach entry ", spooler->spooled_index(),
+                    ", and ask again. Only if that does not help, ");
+  }
+  AdviseBetterRestores(fellows, way);
   if (const joining::Standing* const restored = fellows.RestoredBeyond(held); restored != nullptr) {
     way->step = WayOut::Step::kRestore;
     return absl::StrAppend(&way->advice,
@@ -300,15 +309,15 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     if (fellows.RestoredBeyond(0) != nullptr)
       way->advice += "stop the restored members, move their directories away, and ";
     absl::StrAppend(&way->finding, "; of the members that answer, ", best->name(), " has the newest log (term ",
-                    best->last_term(), ", entry ", best->last_index(), ")");
-    if (archivist.archived_index() <= best->last_index()) {
+                    best->last_term(), ", entry ", best->last_index(), ")",
+                    valid < best->last_index() ? ", whose end a later term has replaced" : "");
+    if (archivist.archived_index() <= valid) {
       const bool suffices =
           way->step == WayOut::Step::kRecover || fellows.CanElect([way](const joining::Standing& each) {
             return CanVote(each) || each.member_id() == way->member.member_id();
           });
       return absl::StrAppend(&way->advice, CommandOf(*way, token_file),
-                             suffices ? ". " : ", and ask for the next step. ",
-                             LossAfter(best->last_index(), fellows, absent),
+                             suffices ? ". " : ", and ask for the next step. ", LossAfter(valid, fellows, absent),
                              way->step == WayOut::Step::kAcceptLoss ? RiskOfOlderMember(fellows) : "");
     }
   } else {

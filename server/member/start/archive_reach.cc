@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/options.h"
 
 namespace keel::server {
 namespace {
@@ -50,22 +51,35 @@ std::shared_ptr<const storage::LogRun> ReadWantedEntries(const archive::History&
 
 }  // namespace
 
+uint64_t FindSpooledIndex(const std::string& data_dir) {
+  uint64_t index = 0;
+  const archive::Location spool(data_dir + "/" + archive::kSpoolName);
+  for (const std::string& text : spool.List("").value_or(std::vector<std::string>())) {
+    const std::optional<archive::FileName> name = archive::FileName::Parse(text);
+    if (name.has_value() && name->kind == archive::FileKind::kPiece) index = std::max(index, name->last_index);
+  }
+  return index;
+}
+
 std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   const auto is_own = [&question](const archive::FileName& name) {
     return question.directories.contains(name.directory_id);
   };
-  uint64_t named_index = 0;
+  archive::ArchiveFile last_named;
   bool has_strangers = false;
   auto catalog = archive::ScanArchive(question.place, [&](const archive::FileName& name) {
     has_strangers = has_strangers || !is_own(name);
-    if (is_own(name)) named_index = std::max(named_index, name.last_index);
+    if (is_own(name) && name.last_index > last_named.name.last_index) last_named.name = name;
     return archive::Checked::kName;
   });
   if (!catalog.ok() && !absl::IsNotFound(catalog.status())) return std::nullopt;
   if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{.has_files = false};
   // Each header costs a request to a bucket.
+  const uint64_t named_index = last_named.name.last_index;
+  CheckFile(question.place, archive::Checked::kHeader, &last_named).IgnoreError();  // An unread file has no term.
+  const bool is_held = named_index <= question.held_index && last_named.header.last.position.term <= question.held_term;
   const bool may_fill_gap = question.wanted_through > raft::Index() && named_index > question.wanted_after.value();
-  if (named_index <= question.held_index && !may_fill_gap && !has_strangers) return ArchiveReach{named_index};
+  if (is_held && !may_fill_gap && !has_strangers) return ArchiveReach{named_index};
   catalog = archive::ScanArchive(question.place, [](const archive::FileName&) { return archive::Checked::kHeader; });
   // A member may lack the right to read the files.
   if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{named_index};
@@ -76,8 +90,8 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   if (own != nullptr ? own != &last : std::ranges::none_of(last.files, is_own, &archive::ArchiveFile::name))
     return ArchiveReach{.has_later_history = true};
   const std::vector<archive::Window> windows = CoverageOf(last).windows;
-  return ArchiveReach{.index = windows.empty() ? 0 : windows.back().to.position.index,
-                      .wanted = ReadWantedEntries(last, question)};
+  const archive::Position end = windows.empty() ? archive::Position() : windows.back().to.position;
+  return ArchiveReach{.index = end.index, .wanted = ReadWantedEntries(last, question), .term = end.term};
 }
 
 }  // namespace keel::server

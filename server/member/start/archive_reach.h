@@ -16,6 +16,7 @@ struct ArchiveReach {
   bool has_later_history = false;  // Another cluster or branch has written last, so `index` is zero.
   std::shared_ptr<const storage::LogRun> wanted = nullptr;  // The first of the wanted entries. It may be null.
   bool has_files = true;
+  uint64_t term = 0;     // As Standing.archived_term.
   int64_t revision = 0;  // The highest one of the branch that wrote last. It is set if the question has no directories.
 };
 
@@ -24,9 +25,13 @@ struct ArchiveQuestion {
   uint64_t own_directory = 0;
   std::set<uint64_t> directories;  // Those of all members. It is empty if no member has data.
   uint64_t held_index = 0;         // A member can go on from this entry, so a lower index need not be exact.
+  uint64_t held_term = 0;          // That does not hold if the archive has a later term than this one.
   raft::Index wanted_after = {};   // These are as in LogSalvage.
   raft::Index wanted_through = {};
 };
+
+// Returns the last entry of the pieces that wait in this data directory for their upload, or zero.
+uint64_t FindSpooledIndex(const std::string& data_dir);
 
 // Returns nullopt if the archive cannot be listed. It may block for long.
 std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question);

@@ -15,6 +15,7 @@
 #include "server/member/member_encryption.h"
 #include "server/member/repair/peers_file.h"
 #include "server/member/start/ancestry_keeper.h"
+#include "server/member/start/archive_reach.h"
 #include "server/member/start/last_place.h"
 #include "server/member/start/lost_identity.h"
 #include "server/member/start/mount_table.h"
@@ -368,6 +369,7 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
       own.ancestry(),
       AncestryOnDisk(log, own.log() == Standing::SOUND, store != nullptr ? PositionOf(*store) : log.start));
   own.set_synced_index(log_->synced.value());
+  own.set_spooled_index(FindSpooledIndex(config_.data_dir));
   if (own.state() != Standing::SOUND || own.log() != Standing::SOUND)
     own.set_loss_token(Incident().Token(own.directory_id()));
 
@@ -436,7 +438,10 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   if (note->directory_id == own.directory_id()) {
     // A log that is ahead of the vote file is on a volume that has not been set back.
     const bool has_current_log = own.last_index() > own.synced_index() && own.last_index() >= note->applied_index;
-    if (!has_current_log) own.set_forgotten_index(note->applied_index);
+    if (!has_current_log) {
+      own.set_forgotten_index(note->applied_index);
+      own.set_forgotten_term(note->applied_term);
+    }
   }
   own.set_synced_index(std::max(own.synced_index(), note->applied_index));
   for (const auto& [name, directory_id] : note->members) own.add_noted_members(name);

@@ -27,8 +27,10 @@ constexpr absl::Duration kArchiveRestMax = absl::Seconds(30);
 
 ArchiveQuestion QuestionFor(const Fellows& fellows) {
   ArchiveQuestion question{.own_directory = fellows.all().front()->directory_id()};
-  if (const joining::Standing* const best = fellows.Newest(HasToken); best != nullptr)
+  if (const joining::Standing* const best = fellows.Newest(HasToken); best != nullptr) {
     question.held_index = best->last_index();
+    question.held_term = best->last_term();
+  }
   for (const joining::Standing* const member : fellows.all()) {
     question.directories.insert(member->directory_id());
     for (const auto& listed : member->members()) question.directories.insert(listed.directory_id());
@@ -78,6 +80,7 @@ void Inquiry::DescribeArchive(joining::Standing* own) const {
   absl::MutexLock lock(&mu_);
   const ArchiveReach reach = archive_reach_.value_or(ArchiveReach());
   own->set_archived_index(reach.index);
+  own->set_archived_term(reach.term);
   own->set_archive_has_later_history(reach.has_later_history);
   const bool restores = own->cluster_id() == 0 && !config_.restore_from.empty();
   own->set_awaits_archive((restores || !config_.archive_dir.empty()) && !has_tried_archive_);
@@ -141,7 +144,8 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
   if (hello != nullptr && !AwaitsAdmission(own)) round.request.set_hello(hello->SerializeAsString());
   // A peer whose host is down must not delay an ordinary restart for long.
   const bool is_ordinary = own.waits() && hello != nullptr && situation.damage.empty() && situation.waited < 1;
-  const bool seeks = HasAdmittedState(own) && !own.is_outside() && !own.has_leader() && situation.waited >= 1;
+  const bool seeks =
+      HasAdmittedState(own) && !own.is_outside() && (own.has_leader() ? own.has_recovery() : situation.waited >= 1);
   return peers_.Ask(round, urls,
                     is_ordinary && config_.join.empty() ? JoinPeers::Haste::kQuick : JoinPeers::Haste::kPatient,
                     seeks ? &own : nullptr);

@@ -253,8 +253,8 @@ class Lobby {
     if (goes_back) gone_back_ = "the members have started on older copies of their data directories";
     const Fellows fellows(situation.own, survey);
     const uint64_t archived = fellows.BestArchivist().archived_index();
-    if (decision.step == kRecover && archived > situation.own.last_index()) {
-      gone_back_ = absl::StrCat("the recovery has kept entry ", situation.own.last_index(),
+    if (decision.step == kRecover && archived > fellows.LastValidIndex(situation.own)) {
+      gone_back_ = absl::StrCat("the recovery has kept entry ", fellows.LastValidIndex(situation.own),
                                 ", but the archive reaches entry ", archived);
       KEEL_LOG_WARN(gone_back_);
     }

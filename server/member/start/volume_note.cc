@@ -27,11 +27,11 @@ constexpr std::array<const char*, 3> kVolumeParts = {"", "/log", "/state"};
 absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
-       << note.applied_index << " " << note.was_forced << " " << note.started_at << " " << note.restored_revision << " "
-       << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " " << note.flags_id << " "
-       << note.consent << " " << note.backup_id << " " << note.rollback_revision << " " << note.was_exchanged << " "
-       << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls) << " "
-       << std::quoted(note.ports) << "\n";
+       << note.applied_index << " " << note.applied_term << " " << note.was_forced << " " << note.started_at << " "
+       << note.restored_revision << " " << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " "
+       << note.flags_id << " " << note.consent << " " << note.backup_id << " " << note.rollback_revision << " "
+       << note.was_exchanged << " " << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls)
+       << " " << std::quoted(note.ports) << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -50,7 +50,9 @@ void SaveVolumeNote(const Config& config, const VolumeNote& note) {
 }
 
 void DescribeProgress(const storage::StateStore& store, VolumeNote* note) {
-  note->applied_index = store.applied().index;
+  const storage::AppliedPosition applied = store.applied();
+  note->applied_index = applied.index;
+  note->applied_term = applied.term;
   const joining::Layout layout = LayoutOf(store);
   note->rollback_revision = layout.rollback().revision();
   if (layout.has_rollback()) note->restored_revision = store.current_revision().value();
@@ -73,9 +75,10 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
   VolumeNote note{.path = path};
   std::istringstream text(ReadSmallFile(note.path).value_or(""));
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
-      note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >> note.was_emptied >>
-      note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >> note.rollback_revision >>
-      note.was_exchanged >> std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports);
+      note.applied_term >> note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >>
+      note.was_emptied >> note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >>
+      note.rollback_revision >> note.was_exchanged >> std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >>
+      std::quoted(note.ports);
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
   if (text.fail()) return std::nullopt;

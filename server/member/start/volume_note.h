@@ -26,7 +26,8 @@ struct VolumeNote {
   uint64_t member_id = 0;
   uint64_t directory_id = 0;
   uint64_t starts = 0;
-  uint64_t applied_index = 0;         // After a crash it is a few seconds old.
+  uint64_t applied_index = 0;  // After a crash it is a few seconds old.
+  uint64_t applied_term = 0;
   bool was_forced = false;            // The start had --force-new-cluster.
   int64_t started_at = 0;             // As in joining::Record.
   int64_t restored_revision = 0;      // It is the revision at `applied_index` if the cluster has ever had a rollback.

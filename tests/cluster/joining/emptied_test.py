@@ -134,6 +134,20 @@ class ArchivesTest(OutageCase):
         restart(real, "--restore-from=archive")
         self.says(real, "have written into the archive at the same time")
 
+    def test_a_cluster_from_before_a_restore_is_not_taken_for_the_last_one(self):
+        (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
+        self.archive(a, "early")
+        a.stop()
+        os.rename(a.name, "before")
+        a.set("--restore-from=archive")
+        self.archive(*self.launch(a))
+        a.stop()
+        lose(a)
+        os.rename("before", a.name)
+        restart(a, "--restore-from=")
+        self.advice("which has later writes of another cluster", a)
+        self.assertNotEqual(a.probe("/readyz"), 200)
+
     def test_doctor_says_that_the_same_backup_has_been_restored_again(self):
         (a,) = self.launch(*self.members(1, size=1))
         a.do("snapshot", "save", "backup")
