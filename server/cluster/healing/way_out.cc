@@ -234,7 +234,10 @@ std::vector<const joining::Standing*> FurtherLogsFor(const joining::Standing& ho
 const joining::Standing* BestFormerMember(const Fellows& fellows, const joining::Standing* best) {
   const joining::Standing* const former = fellows.NewestFormerMember(best != nullptr ? *best : *fellows.all().front());
   if (former == nullptr || (best != nullptr && LogEnd(former->former_data()) <= LogEnd(*best))) return nullptr;
-  const uint64_t index = former->former_data().last_index();
+  joining::Standing log;
+  log.set_last_term(former->former_data().last_term());
+  log.set_last_index(former->former_data().last_index());
+  const uint64_t index = fellows.LastValidIndex(log);
   return index > fellows.BestArchivist().archived_index() && fellows.RestoredBeyond(index) == nullptr ? former
                                                                                                       : nullptr;
 }

@@ -423,13 +423,15 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   // Two copies may have had the same number of starts. The time of an earlier start shows only that JOIN is old.
   const int64_t started_at = join_file_->record().start() == starts ? join_file_->record().started_at() : 0;
   const bool has_missed_start = starts < note->starts || (started_at != 0 && started_at < note->started_at);
+  const bool lacks_entries = own.last_index() < note->applied_index || own.last_term() < note->applied_term;
   if (note->directory_id != own.directory_id()) {
     // A fresh restore has never been started.
     if (starts > 0 && note->has_served) AddDamage("another directory has run here since, according to " + note->path);
     own.set_has_missed_rollback(note->restored_revision > member_->store->current_revision().value());
-  } else if (starts <= note->starts && own.last_index() < note->applied_index) {
+  } else if (starts <= note->starts && lacks_entries) {
     AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ",
-                           note->applied_index, " according to ", note->path));
+                           note->applied_index, own.last_term() < note->applied_term ? " of a later term" : "",
+                           " according to ", note->path));
   } else if (has_missed_start) {
     AddDamage("the member has had a later start, according to " + note->path);
   }
@@ -437,7 +439,7 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   if (!own.is_set_back() || note->cluster_id != own.cluster_id()) return;
   if (note->directory_id == own.directory_id()) {
     // A log that is ahead of the vote file is on a volume that has not been set back.
-    const bool has_current_log = own.last_index() > own.synced_index() && own.last_index() >= note->applied_index;
+    const bool has_current_log = own.last_index() > own.synced_index() && !lacks_entries;
     if (!has_current_log) {
       own.set_forgotten_index(note->applied_index);
       own.set_forgotten_term(note->applied_term);

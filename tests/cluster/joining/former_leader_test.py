@@ -12,17 +12,22 @@ from uneven_restore_test import restore
 
 
 class FormerLeaderTest(OutageCase):
-    def depose(self, *flags):
-        """The first member is down, with 40 entries that never commit. The others have gone on, and have copies from before."""
+    def strand(self, *flags):
+        """The first member runs, with 40 entries that never commit. The others are down."""
         a, b, c = leader_first(self.launch(*self.static(3, "--election-timeout=2000", *flags)))
         self.put(a, "EARLY")
         kill(b, c)
         for number in range(40):
             a.send("kv/put", body={"key": b64(f"UNSURE{number}")})
         self.wait(lambda: not a.leads())
-        kill(a)
         for member in a, b, c:
             member.set("--election-timeout=500")
+        return a, b, c
+
+    def depose(self, *flags):
+        """The first member is down now. The others have gone on, and have copies from before."""
+        a, b, c = self.strand(*flags)
+        kill(a)
         for member in b, c:
             shutil.copytree(member.name, member.name + ".copy")
         self.launch(b, c)
@@ -43,6 +48,19 @@ class FormerLeaderTest(OutageCase):
         self.launch(a, b, c)
         self.advice("gone back", a, b, c)
         self.wait(lambda: int(a.call("kv/range", key=b64("kept")).get("header", {}).get("revision", 0)) > 1_000_000)
+
+    def test_its_copy_knows_that_it_is_older(self):
+        a, b, c = self.strand()
+        a.pause()
+        shutil.copytree(a.name, a.name + ".copy")
+        self.launch(b, c)
+        self.put(b)
+        a.resume()
+        self.assertTrue(self.has(a))
+        self.set_back(a)
+        kill(b, c)
+        a.launch()
+        self.says(a, "is an older copy")
 
     def test_the_archive_outranks_it(self):
         a, b, c = self.depose("--archive-dir=archive", "--archive-interval=100ms")
