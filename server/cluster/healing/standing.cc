@@ -222,7 +222,11 @@ std::vector<const Standing*> Fellows::Archivists() const {
 }
 
 const Standing& Fellows::BestArchivist() const {
-  return *std::ranges::max(Archivists(), {}, &Standing::archived_index);
+  // An archive with more entries may end on a branch that a recovery has left. An unknown term may be the latest.
+  const uint64_t latest = std::ranges::max(Archivists(), {}, &Standing::archived_term)->archived_term();
+  return *std::ranges::max(Archivists(), {}, [latest](const Standing* each) {
+    return std::pair(each->archived_term() != 0 ? each->archived_term() : latest, each->archived_index());
+  });
 }
 
 const Standing* Fellows::Newest(Test test) const {

@@ -313,7 +313,7 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
       way->advice += "stop the restored members, move their directories away, and ";
     absl::StrAppend(&way->finding, "; of the members that answer, ", best->name(), " has the newest log (term ",
                     best->last_term(), ", entry ", best->last_index(), ")",
-                    valid < best->last_index() ? ", whose end a later term has replaced" : "");
+                    valid < best->last_index() ? absl::StrCat(", which is valid at most up to entry ", valid) : "");
     if (archivist.archived_index() <= valid) {
       const bool suffices =
           way->step == WayOut::Step::kRecover || fellows.CanElect([way](const joining::Standing& each) {

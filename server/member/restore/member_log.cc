@@ -205,7 +205,9 @@ absl::Status WhyLogAddsNothing(const ReadLog& newest, raft::EntryId applied) {
     return UnusableLog(*newest.source,
                        absl::StrCat("has gone on from other entries than the backup, which ends with entry ",
                                     applied.index.value(), " of term ", applied.term.value(),
-                                    "; name a backup of its own side, or one from before the two parted. With an "
+                                    ". If its member is a former leader, a later term has replaced those entries, so "
+                                    "leave this log out. Only if the log has forked, in a recovery or on older copies, "
+                                    "name a backup of its own side, or one from before the two parted; with an "
                                     "archive, add --member and the name of the log's member"));
   }
   return UnusableLog(*newest.source,

@@ -1,6 +1,8 @@
 #include "server/member/start/archive_reach.h"
 
 #include <algorithm>
+#include <map>
+#include <vector>
 #include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/options.h"
@@ -49,6 +51,20 @@ std::shared_ptr<const storage::LogRun> ReadWantedEntries(const archive::History&
   return run->entries.empty() ? nullptr : run;
 }
 
+// Returns where the members' `latest` files end, or nullopt if they cannot be read, or do not lie on one branch.
+std::optional<archive::Position> FindCommonEnd(const archive::Location& place,
+                                               std::map<uint64_t, archive::ArchiveFile> latest) {
+  std::vector<archive::Position> ends;
+  for (auto& [directory, file] : latest) {
+    if (!CheckFile(place, archive::Checked::kHeader, &file).ok() || !file.is_usable()) return std::nullopt;
+    ends.push_back(file.header.last.position);
+  }
+  std::ranges::sort(ends, {}, &archive::Position::index);
+  const bool is_one_branch = std::ranges::is_sorted(ends, {}, &archive::Position::term) &&
+                             std::ranges::is_sorted(ends, {}, &archive::Position::revision);
+  return is_one_branch && !ends.empty() ? std::optional(ends.back()) : std::nullopt;
+}
+
 }  // namespace
 
 uint64_t FindSpooledIndex(const std::string& data_dir) {
@@ -65,21 +81,25 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   const auto is_own = [&question](const archive::FileName& name) {
     return question.directories.contains(name.directory_id);
   };
-  archive::ArchiveFile last_named;
+  uint64_t named_index = 0;
+  std::map<uint64_t, archive::ArchiveFile> latest;  // By directory.
   bool has_strangers = false;
   auto catalog = archive::ScanArchive(question.place, [&](const archive::FileName& name) {
     has_strangers = has_strangers || !is_own(name);
-    if (is_own(name) && name.last_index > last_named.name.last_index) last_named.name = name;
+    if (!is_own(name)) return archive::Checked::kName;
+    named_index = std::max(named_index, name.last_index);
+    if (archive::FileName& known = latest[name.directory_id].name; name.sequence >= known.sequence) known = name;
     return archive::Checked::kName;
   });
   if (!catalog.ok() && !absl::IsNotFound(catalog.status())) return std::nullopt;
   if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{.has_files = false};
   // Each header costs a request to a bucket.
-  const uint64_t named_index = last_named.name.last_index;
-  CheckFile(question.place, archive::Checked::kHeader, &last_named).IgnoreError();  // An unread file has no term.
-  const bool is_held = named_index <= question.held_index && last_named.header.last.position.term <= question.held_term;
   const bool may_fill_gap = question.wanted_through > raft::Index() && named_index > question.wanted_after.value();
-  if (is_held && !may_fill_gap && !has_strangers) return ArchiveReach{named_index};
+  if (named_index <= question.held_index && !may_fill_gap && !has_strangers) {
+    const std::optional<archive::Position> end = FindCommonEnd(question.place, std::move(latest));
+    if (end.has_value() && end->index == named_index && end->term <= question.held_term)
+      return ArchiveReach{.index = end->index, .term = end->term};
+  }
   catalog = archive::ScanArchive(question.place, [](const archive::FileName&) { return archive::Checked::kHeader; });
   // A member may lack the right to read the files.
   if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{named_index};

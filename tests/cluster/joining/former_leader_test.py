@@ -7,7 +7,7 @@ import shutil
 
 from harness import KEELCTL, b64, leader_first, run
 from members import lose
-from outage_test import OutageCase, kill
+from outage_test import QUICK, OutageCase, kill
 from uneven_restore_test import restore
 
 
@@ -96,7 +96,29 @@ class FormerLeaderTest(OutageCase):
         self.advice(f"--with-log and the data directory of {b.name}", a, b)
 
 
-class WaitingPiecesTest(OutageCase):
+class ArchiveAdviceTest(OutageCase):
+    def test_a_given_up_member_does_not_outrank_the_shorter_branch_of_a_recovery(self):
+        for folder, holder in ("shared", r"\w+ .*later writes of another"), ("{name}.archive", "n9"):
+            a, b, c = self.launch(*self.members(3, *QUICK, f"--archive-dir={folder}", "--archive-interval=100ms"))
+            self.put(a)
+            a.stop()
+            for number in range(20):
+                self.put(b, f"given up {number}")
+            b.stop()
+            kill(c)
+            a.launch()
+            token = self.advice(r"--recover=\S+", a)[0]
+            a.stop()
+            a.set(token)
+            self.put(*self.launch(a))
+            a.stop()
+            lose(a)
+            b.launch()
+            if folder != "shared":
+                a.launch()
+            self.advice(f"impossible, restore the --archive-dir of {holder}", b)
+            kill(a, b)
+
     def test_the_advice_names_pieces_that_have_not_reached_the_archive(self):
         a, b, c = self.static(3)
         b.set("--archive-dir=archive", "--archive-interval=100ms")
