@@ -16,6 +16,8 @@
 namespace keel::server {
 namespace {
 
+constexpr absl::Duration kClocksApartMax = absl::Minutes(1);
+
 absl::StatusOr<archive::Catalog> ListArchive(const std::string& place, archive::Checked depth) {
   return archive::ScanArchive(place, [depth](const archive::FileName&) { return depth; });
 }
@@ -34,16 +36,20 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
   for (const archive::History& other : catalog.histories) {
     if (BeginOfHistory(other) == absl::InfiniteFuture() && !other.is_cold()) {
       return absl::FailedPreconditionError(
-          absl::StrCat("no file of the cluster ", absl::Hex(other.id),
+          absl::StrCat("no file of the cluster ", archive::IdText(other.id),
                        " can be read, and it may have written last; see `keelctl archive "
                        "status`, and bring those files back, or move them away to give their writes up"));
     }
-    const bool overlaps = BeginOfHistory(other) < begin && begin < LastMomentOf(other).time;
+    // Clocks differ by a little. A cluster that has begun with all the other one's entries has lost none.
+    const archive::Moment end = LastMomentOf(other);
+    const bool continues = last.files.front().name.last_index >= other.files.back().name.last_index;
+    const bool overlaps =
+        BeginOfHistory(other) < begin && begin + (continues ? kClocksApartMax : absl::ZeroDuration()) < end.time;
     if (!overlaps && !archive::MayBeSuccessor(other, last)) continue;
     return absl::FailedPreconditionError(absl::StrCat(
-        "the clusters ", absl::Hex(other.id), " and ", absl::Hex(last.id),
+        "the clusters ", archive::IdText(other.id), " and ", archive::IdText(last.id),
         overlaps
-            ? " have written into the archive at the same time"
+            ? " have written into the archive at the same time, or their clocks disagree"
             : " are in the archive, and the first has the higher revision, although the clocks make it the earlier",
         "; choose one with `keelctl archive status`, restore one member "
         "with `keelctl restore --history`, and let the others join it"));

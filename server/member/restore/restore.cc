@@ -213,6 +213,7 @@ absl::Status OweRollback(const RestoreOptions& options, const std::string& targe
   return JoinFile(work).Update([&](joining::Record& record) {
     record = present.record();
     record.mutable_owed_rollback()->set_advances_revision(options.advances_revision);
+    record.mutable_owed_rollback()->set_used_revision(std::max(options.used_revision, options.archived_revision));
   });
 }
 

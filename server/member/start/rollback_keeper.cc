@@ -133,7 +133,8 @@ bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
   rollback.set_index(applied);
   if (!proposed_grace_.has_value()) proposed_grace_ = DefaultGrace(state, LongestLockTtl(*store_, layers_));
   rollback.set_grace_millis(absl::ToInt64Milliseconds(*proposed_grace_));
-  if (owed.advances_revision()) rollback.set_revision(UnusedRevision(state.current_revision().value()));
+  if (owed.advances_revision())
+    rollback.set_revision(UnusedRevision(std::max(state.current_revision().value(), owed.used_revision())));
   if (!first_proposal_.has_value()) first_proposal_ = rollback;
   Propose(change);
   return false;

@@ -276,9 +276,11 @@ const ArchiveFile* FindUnreadEnd(const History& history) {
 
 absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& selection) {
   KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
+  int64_t highest_revision = 0;
   // A newer version's file stops the restore, because it could belong to any history.
   for (const History& history : catalog.histories) {
     for (const ArchiveFile& file : history.files) {
+      if (file.is_usable()) highest_revision = std::max(highest_revision, file.header.last.position.revision);
       if (!absl::IsUnimplemented(file.problem)) continue;
       return absl::FailedPreconditionError(absl::StrCat(dir.name(), "/", file.name.ToString(), ": ",
                                                         file.problem.message(),
@@ -288,6 +290,7 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
   SeparateBranches(&catalog);
   KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection));
   Planner planner(dir, std::move(history));
+  planner.highest_revision_ = highest_revision;
   const auto rank = [](const ArchiveFile& file) {
     return std::pair(file.header.last.position.term, file.name.last_index);
   };

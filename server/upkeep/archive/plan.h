@@ -73,6 +73,8 @@ class Planner {
   std::string LeftOutAfter(const Position& end) const;
 
   const std::string& dir() const { return dir_.name(); }
+  // It is that of the whole archive, with its other histories.
+  int64_t highest_revision() const { return highest_revision_; }
 
  private:
   Planner(Location dir, History history) : dir_(std::move(dir)), history_(std::move(history)) {}
@@ -85,6 +87,7 @@ class Planner {
 
   Location dir_;
   History history_;
+  int64_t highest_revision_ = 0;
   // These files have the highest index, and the highest term. The selection may leave their members out.
   std::vector<ArchiveFile> furthest_;
   std::map<uint64_t, std::string> passed_over_;  // The names of the members that no identity fits, by directory id.

@@ -7,6 +7,7 @@ import shutil
 from harness import KEELCTL, b64, introduce, run
 from members import lose
 from outage_test import QUICK, OutageCase, kill
+from with_log_test import restore
 
 
 def restart(member, *flags):
@@ -147,6 +148,20 @@ class ArchivesTest(OutageCase):
         restart(a, "--restore-from=")
         self.advice("which has later writes of another cluster", a)
         self.assertNotEqual(a.probe("/readyz"), 200)
+
+    def test_a_restore_passes_the_revisions_of_every_cluster_in_the_archive(self):
+        (a,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
+        self.archive(a)
+        a.do("snapshot", "save", "backup")
+        a.stop()
+        first = re.search(r"history (\w+)", run(KEELCTL, "archive", "status", "archive").text)[1]
+        ahead = 10**14  # A clock that is years ahead gives such a revision.
+        restore(a, "snapshot", "restore", "backup", f"--bump-revision={ahead}", "--mark-compacted", log="")
+        self.archive(*self.launch(a))
+        a.stop()
+        shutil.rmtree(f"{a.name}.restored")
+        restore(a, "restore", "--from=archive", f"--history={first}", log="")
+        self.assertGreater(int(self.launch(a)[0].call("kv/put", key=b64("later"))["header"]["revision"]), ahead + 3)
 
     def test_doctor_says_that_the_same_backup_has_been_restored_again(self):
         (a,) = self.launch(*self.members(1, size=1))

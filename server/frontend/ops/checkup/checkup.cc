@@ -616,7 +616,7 @@ class Examination {
       Say(Severity::kWarning, "clocks",
           absl::StrCat(Named(*fastest), " is ahead of ", Named(*slowest), " by ",
                        absl::FormatDuration(absl::Trunc(apart, absl::Milliseconds(10))), " or more"),
-          "run chrony or ntpd on all: nothing stored depends on it, but logs and certificates do");
+          "run chrony or ntpd on all: logs, certificates, archives and restores depend on it");
     } else {
       Say(Severity::kOk, "clocks",
           absl::StrCat("no two are surely more than ", absl::FormatDuration(kClocksApart), " apart"));
