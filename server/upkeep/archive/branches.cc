@@ -121,7 +121,7 @@ FileSet FindOtherBranches(FileList files, const ArchiveFile* end) {
                     [](const ArchiveFile* file) { return std::pair(EndTime(file), file->name.sequence); });
   FileSet others = FindSetBackFiles(files);
   SortByServedTime(&files);
-  std::ranges::stable_partition(files, [end](const ArchiveFile* file) { return file == end; });
+  std::stable_partition(files.begin(), files.end(), [end](const ArchiveFile* file) { return file == end; });
   const auto is_other = [&others](const ArchiveFile* file) { return others.contains(file); };
   std::erase_if(files, is_other);
   if (files.empty()) return others;
