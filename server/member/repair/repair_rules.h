@@ -20,8 +20,9 @@ enum class RepairStep : uint8_t {
 
 // What a member that leaves would need to come back.
 struct RepairNeeds {
-  bool lacks_donor = false;   // Its state is gone, and no peer has a sound one.
-  bool needs_quorum = false;  // Its log is gone, or a new voter is about to make a quorum without it possible.
+  bool lacks_donor = false;          // Its state is gone, and no peer has a sound one.
+  bool needs_quorum = false;         // Its log is gone, or a new voter is about to make a quorum without it possible.
+  bool holds_newcomer_back = false;  // Its state is gone, so only another leader can send one to a new member.
 };
 
 // `has_failed` says that the damage has already stopped the member's log or apply. `has_followed` says that the member
@@ -41,7 +42,8 @@ inline RepairStep NextRepairStep(const raft::CoreStatus& status, bool has_failed
       raft::HoldsForQuorum(members, [&](raft::MemberId id) { return id != status.id && is_connected(id); });
   const bool may_leave = !needs.lacks_donor && (is_spared || (!can_be_spared && !needs.needs_quorum));
   // Two damaged members that must both stay would otherwise pass the leadership back and forth.
-  if (status.role == raft::Role::kLeader) return may_leave || !has_followed ? RepairStep::kHandOver : RepairStep::kWait;
+  if (status.role == raft::Role::kLeader)
+    return may_leave || !has_followed || needs.holds_newcomer_back ? RepairStep::kHandOver : RepairStep::kWait;
   // Waits while there is no leader, because this member's data may be the best copy left.
   if (status.leader == raft::kNobody) return RepairStep::kWait;
   // One member is repaired at a time, so that enough others can vote if the leader fails.

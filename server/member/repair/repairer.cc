@@ -195,9 +195,10 @@ bool Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
   const auto is_connected = [this](raft::MemberId id) { return peers_->connected_since(id) != absl::InfiniteFuture(); };
   const bool has_failed = has_failed_;
   has_followed_ = has_followed_ || (status.core.leader != raft::kNobody && status.core.leader != status.core.id);
-  const RepairNeeds needs{
-      .lacks_donor = lacks_state_ && !has_donor_,
-      .needs_quorum = lacks_log_ || std::ranges::any_of(data_.store->members(), &storage::MemberRecord::awaits_vote)};
+  const bool has_newcomer = std::ranges::any_of(data_.store->members(), &storage::MemberRecord::awaits_vote);
+  const RepairNeeds needs{.lacks_donor = lacks_state_ && !has_donor_,
+                          .needs_quorum = lacks_log_ || has_newcomer,
+                          .holds_newcomer_back = lacks_state_ && has_donor_ && has_newcomer};
   const RepairStep step = NextRepairStep(status.core, has_failed, is_connected, has_followed_, needs);
   // A restart would close the deleted files of the state, and with them the last copy of their keys.
   const bool is_last_copy = step == RepairStep::kHalt && lacks_state_ && !has_failed;

@@ -42,12 +42,14 @@ TEST_F(RepairRulesTest, AMemberLeavesOnlyIfItCanComeBack) {
   EXPECT_EQ(Step(), RepairStep::kWait);
 }
 
-TEST_F(RepairRulesTest, ALeaderThatMustStayHandsOverOnlyOnce) {
+TEST_F(RepairRulesTest, ALeaderThatMustStayHandsOverOnlyOnceOrForANewcomer) {
   status_.role = raft::Role::kLeader;
   EXPECT_EQ(Step(false, /*has_followed=*/true), RepairStep::kHandOver);
   away_ = raft::MemberId(3);
   EXPECT_EQ(Step(), RepairStep::kHandOver);
   EXPECT_EQ(Step(false, /*has_followed=*/true), RepairStep::kWait);
+  needs_ = {.holds_newcomer_back = true};
+  EXPECT_EQ(Step(false, /*has_followed=*/true), RepairStep::kHandOver);
 }
 
 TEST_F(RepairRulesTest, OneOfTwoVotersIsRepairedAndTheOnlyOneHalts) {
