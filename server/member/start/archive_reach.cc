@@ -53,9 +53,10 @@ std::shared_ptr<const storage::LogRun> ReadWantedEntries(const archive::History&
 
 // Returns where the members' `latest` files end, or nullopt if they cannot be read, or do not lie on one branch.
 std::optional<archive::Position> FindCommonEnd(const archive::Location& place,
-                                               std::map<uint64_t, archive::ArchiveFile> latest) {
+                                               const std::map<uint64_t, archive::FileName>& latest) {
   std::vector<archive::Position> ends;
-  for (auto& [directory, file] : latest) {
+  for (const auto& [directory, name] : latest) {
+    archive::ArchiveFile file{.name = name};
     if (!CheckFile(place, archive::Checked::kHeader, &file).ok() || !file.is_usable()) return std::nullopt;
     ends.push_back(file.header.last.position);
   }
@@ -82,13 +83,13 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
     return question.directories.contains(name.directory_id);
   };
   uint64_t named_index = 0;
-  std::map<uint64_t, archive::ArchiveFile> latest;  // By directory.
+  std::map<uint64_t, archive::FileName> latest;  // By directory.
   bool has_strangers = false;
   auto catalog = archive::ScanArchive(question.place, [&](const archive::FileName& name) {
     has_strangers = has_strangers || !is_own(name);
     if (!is_own(name)) return archive::Checked::kName;
     named_index = std::max(named_index, name.last_index);
-    if (archive::FileName& known = latest[name.directory_id].name; name.sequence >= known.sequence) known = name;
+    if (archive::FileName& known = latest[name.directory_id]; name.sequence >= known.sequence) known = name;
     return archive::Checked::kName;
   });
   if (!catalog.ok() && !absl::IsNotFound(catalog.status())) return std::nullopt;
@@ -96,7 +97,7 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   // Each header costs a request to a bucket.
   const bool may_fill_gap = question.wanted_through > raft::Index() && named_index > question.wanted_after.value();
   if (named_index <= question.held_index && !may_fill_gap && !has_strangers) {
-    const std::optional<archive::Position> end = FindCommonEnd(question.place, std::move(latest));
+    const std::optional<archive::Position> end = FindCommonEnd(question.place, latest);
     if (end.has_value() && end->index == named_index && end->term <= question.held_term)
       return ArchiveReach{.index = end->index, .term = end->term};
   }

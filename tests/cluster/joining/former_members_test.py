@@ -16,6 +16,11 @@ def add(cluster, newcomer):
     return newcomer
 
 
+def has_stopped(member):
+    """A side that yields either waits or exits, depending on whether it still has its leader."""
+    return member.process.poll() is not None or ("this member stops serving" in member.log() and member.probe("/readyz") != 200)
+
+
 class FormerMembersTest(OutageCase):
     def test_the_data_of_a_removed_member_outranks_a_lagging_one(self):
         a, b, c = members = self.launch(*self.members(3, *QUICK))
@@ -125,7 +130,7 @@ class FormerMembersTest(OutageCase):
         self.launch(a, b)
         for member in c, *moved:
             member.launch()
-        self.wait(lambda: all("this member stops serving" in member.log() and member.probe("/readyz") != 200 for member in (a, b)))
+        self.wait(lambda: has_stopped(a) and has_stopped(b))
         self.assertTrue(all(map(self.has, (c, *moved))))
 
     def test_given_up_members_stop_although_the_recovered_one_has_moved_and_restarted(self):
@@ -139,7 +144,7 @@ class FormerMembersTest(OutageCase):
         self.put(*self.launch(recovered))
         for member in b, c:
             member.launch()
-        self.wait(lambda: all(member.process.poll() is not None or "this member stops serving" in member.log() for member in (b, c)))
+        self.wait(lambda: has_stopped(b) and has_stopped(c))
         self.assertTrue(self.has(recovered))
 
     def test_a_moved_member_finds_its_cluster_through_a_peer_at_another_members_address(self):
