@@ -121,7 +121,7 @@ class FormerMembersTest(OutageCase):
         self.put(c)
         moved = []
         for member in a, b:
-            moved += self.launch(self.moved(member))
+            moved.extend(self.launch(self.moved(member)))
             self.wait(lambda: all(each.peer_url in str(listed(lister)) for each in moved for lister in (c, *moved)))
         for member in c, *moved:
             member.stop()

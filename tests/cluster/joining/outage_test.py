@@ -529,11 +529,10 @@ class ConsentTest(OutageCase):
 
         (a,) = self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1)
         archive("early")
-        a.set("--restore-from=archive")
-        os.rename(a.name, "late volume")
+        # It is on another host. A note of it would make the first directory wait for a token.
+        a.set("--restore-from=archive", "--data-dir=elsewhere")
         archive("given up")
-        lose(a)
-        os.rename("late volume", a.name)
+        a.set(f"--data-dir={a.name}")
         archive("kept")
         lose(a)
         self.launch(a)
