@@ -351,18 +351,22 @@ class WithLogTest(OutageCase):
         a, b, c = self.launch(*self.static(3, "--archive-dir=archive", "--archive-interval=100ms"))
         self.archive_keys(a, [0])
         kill(a, b, c)
-        elsewhere = f"http://127.0.0.1:{self.port()}"  # The sides do not meet.
+        elsewhere = f"http://127.0.0.1:{self.port()}"
         a.set("--force-new-cluster", f"--listen-peer-urls={elsewhere}", f"--initial-advertise-peer-urls={elsewhere}")
         del a.settings["initial-cluster"]
         self.launch(a)
         self.archive_keys(a, ["recovered"])
+        a.pause()  # The recovered member would otherwise find the other side, which would then stop.
         self.launch(b, c)
         for number in range(19):
             self.put(b, f"old{number}")
         self.archive_keys(b, ["old"])
-        self.put(a)
-        for member in b, c, a:
-            member.stop()
+        b.stop()
+        c.stop()
+        a.resume()
+        self.archive_keys(a, ["resumed"])
+        self.wait(lambda: "contested" in run(KEELCTL, "archive", "status", "archive").text)
+        a.stop()
         self.assertIn("contested", run(KEELCTL, "archive", "status", "archive").text)
         refused = run(KEELCTL, "restore", "--from=archive", "--data-dir=refused")
         self.assertNotEqual(refused.returncode, 0)
