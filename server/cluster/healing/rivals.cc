@@ -58,7 +58,8 @@ bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& 
 
 bool Compete(const joining::Standing& one, const joining::Standing& other) {
   const auto counts_on = [](const joining::Standing& lister, const joining::Standing& process) {
-    // The same flags give the same member ids, so those count only beside a version that names no recovery.
+    // Two clusters with the same flags have the same member ids. So a shared id counts only if `process` runs an older
+    // version, which does not tell whether it was recovered.
     const bool is_listed = IsOlderVersion(process) && absl::c_linear_search(lister.voters(), process.member_id());
     return is_listed || Claims(lister, process) || HasRecoveredFrom(lister, process);
   };

@@ -22,7 +22,7 @@ enum class RepairStep : uint8_t {
 struct RepairNeeds {
   bool lacks_donor = false;          // Its state is gone, and no peer has a sound one.
   bool needs_quorum = false;         // Its log is gone, or a new voter is about to make a quorum without it possible.
-  bool holds_newcomer_back = false;  // Its state is gone, so only another leader can send one to a new member.
+  bool holds_newcomer_back = false;  // The member has lost its state, so it can send a new member no snapshot.
 };
 
 // `has_failed` says that the damage has already stopped the member's log or apply. `has_followed` says that the member

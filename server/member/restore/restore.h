@@ -35,7 +35,7 @@ struct RestoreOptions {
   archive::ByteProgress progress;  // It reports downloads, decryption and checks, and may be null.
   int64_t archived_revision = 0;   // A restore of a much older state is refused.
   bool advances_revision = false;  // The first start skips all revisions that may have been used.
-  int64_t used_revision = 0;       // That includes this one.
+  int64_t used_revision = 0;       // The advance passes this revision, whatever the clock says.
   bool keeps_leases = false;  // Clients may go on renewing, and new locks do not wait.
   bool ends_migration = false;  // A state from before the cut-over of a migration serves clients.
   std::vector<std::string> with_logs = {};  // The logs in these directories go on from the backup (member_log.h).

@@ -25,7 +25,7 @@ struct ArchiveQuestion {
   uint64_t own_directory = 0;
   std::set<uint64_t> directories;  // Those of all members. It is empty if no member has data.
   uint64_t held_index = 0;         // A member can go on from this entry, so a lower index need not be exact.
-  uint64_t held_term = 0;          // That does not hold if the archive has a later term than this one.
+  uint64_t held_term = 0;          // The term of `held_index`. An archive with a later term is read in full.
   raft::Index wanted_after = {};   // These are as in LogSalvage.
   raft::Index wanted_through = {};
 };

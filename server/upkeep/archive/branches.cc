@@ -130,7 +130,8 @@ FileSet FindOtherBranches(FileList files, const ArchiveFile* end) {
   for (int64_t below = std::numeric_limits<int64_t>::max(); below > 0;) {
     std::erase_if(files, is_other);
     below = AddSideLeftBehind(files, below, &others);
-    // Nothing may contradict the first piece of such a side, which would itself contradict the right files.
+    // An abandoned side's piece from before its skip can look like one of the kept side, and would then make the kept
+    // side's older files look contradicted. So a trial pass finds the abandoned skips, and their first pieces go first.
     FileSet doomed = others;
     AddContradictedFiles(files, &doomed);
     AddBeginningsOfSides(files, doomed, &others);
@@ -166,7 +167,8 @@ std::vector<History> TakeAbandonedBranches(History* history) {
   return branches;
 }
 
-// Of several branches, a contested one matters most.
+// Sets the history's `abandoned_id` to the last branch that contests it, or else to the last branch. Sets its
+// `contested_id` if any branch contests it.
 void NoteBranches(const std::vector<History>& branches, History* history) {
   for (const History& branch : branches) {
     const bool is_contested = IsContested(*history, branch);

@@ -43,7 +43,7 @@ struct History {
   std::vector<ArchiveFile> files;  // Sorted by last index, then by sequence. Never empty.
   bool is_abandoned = false;       // See branches.h. The id of such a history is no directory's.
   uint64_t abandoned_id = 0;       // The id of the last history that this one has left behind, or zero.
-  uint64_t contested_id = 0;       // If that one may be the right one, an operator chooses this one by this id.
+  uint64_t contested_id = 0;       // The --history that selects this side of a contest (contest.h), or zero.
 
   bool is_contested() const { return contested_id != 0; }
   // Returns whether all files are in cold storage. Such a history counts as older than the others.

@@ -74,7 +74,8 @@ bool IsContested(const History& history, const History& branch) {
       std::ranges::any_of(left, HasSkip) ||
       shared.revision - EndRevision(std::ranges::max(kept, {}, EndRevision)) >= kSkippedRevisionsMin;
   const absl::Time forked = EndTime(std::ranges::min(left, {}, EndTime));
-  // Lagging members write files from before the fork for a while, so only these show that the kept side has served.
+  // Lagging members write files from before the fork for a while, so `own` has only the files that show that the
+  // kept side has served since the fork.
   FileList own;
   std::ranges::copy_if(kept, std::back_inserter(own), [&](const ArchiveFile* file) {
     if (file->header.last.unconfirmed >= kNeverConfirmed) return false;

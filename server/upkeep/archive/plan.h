@@ -73,7 +73,7 @@ class Planner {
   std::string LeftOutAfter(const Position& end) const;
 
   const std::string& dir() const { return dir_.name(); }
-  // It is that of the whole archive, with its other histories.
+  // Returns the highest revision in the whole archive, including the histories that were not selected.
   int64_t highest_revision() const { return highest_revision_; }
 
  private:

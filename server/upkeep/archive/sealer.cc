@@ -249,7 +249,7 @@ absl::Status Sealer::FillPiece(PieceBuilder* piece, size_t* stamps) const {
   for (const Stamp& stamp : pending_) {
     const Position& position = stamp.moment.position;
     if (piece->bytes() >= options_.piece_bytes && !stamp.is_idle) break;
-    // The header then shows from which revision a recovery has skipped, and so which writes it has left behind.
+    // A piece ends before a skip of revisions, so that the headers show which writes a recovery has left behind.
     if (*stamps > 0 && position.revision - piece->last().position.revision >= kRevisionSkipMin) break;
     while (reached.index.value() < position.index) {
       if (used == read.size()) {

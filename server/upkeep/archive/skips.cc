@@ -30,7 +30,7 @@ class Skip {
   }
 
   const FileList& side() const { return side_; }
-  // A clock that is ahead can feign a rival, which contest.h then finds out.
+  // Returns true if another side seems to have served after the skip. IsContested() allows for a wrong clock.
   bool HasRival() const {
     return std::ranges::any_of(rest_, [this](const ArchiveFile* file) { return ServedTime(file) > time_; });
   }
@@ -53,12 +53,12 @@ class Skip {
 
   FileList side_;
   FileList rest_;
-  const absl::Time time_;  // The skip is no later than these two.
-  const Position first_;
+  const absl::Time time_;  // The earliest end time of a file after the skip.
+  const Position first_;   // The earliest end position of a file after the skip.
   bool is_recovery_ = false;
-  uint64_t term_ = first_.term;                             // The side's first one.
-  int64_t revision_ = std::numeric_limits<int64_t>::max();  // The last one before the skip.
-  Position shared_;                                         // The side's own entries come after it.
+  uint64_t term_ = first_.term;                             // The skipping side's first term.
+  int64_t revision_ = std::numeric_limits<int64_t>::max();  // The last revision before the skip.
+  Position shared_;                                         // The skipping side's files begin here.
 };
 
 bool HasSkipBetween(const ArchiveFile* lower, const ArchiveFile* higher) {
@@ -78,7 +78,7 @@ void AddGivenUpSides(FileList files, const ArchiveFile* newest, bool needs_rival
   while (first != files.end()) {
     const FileList group(first, end_of_group(first));
     first += std::ssize(group);
-    // Without a rival, the file only seems newer than this skip.
+    // If no other side has served since this skip, `newest` belongs to the log that leads up to it.
     if (const Skip skip(kept, group); !needs_rival || skip.HasRival())
       abandoned->insert(skip.side().begin(), skip.side().end());
     kept.insert(kept.end(), group.begin(), group.end());
