@@ -106,6 +106,13 @@ absl::Status RefuseMistypedRestriction(const YamlNode& key) {
                                             "', which restricts access; correct, move or remove it"));
 }
 
+// The member would otherwise run on the original's data, or count as the original at a new address.
+absl::Status RefuseMistypedDrill(const YamlNode& key) {
+  if (TypingErrors(absl::AsciiStrToLower(key.text), "drill") > 1) return absl::OkStatus();
+  return ErrorAtLine(key.line,
+                     absl::StrCat("'", key.text, "' is no setting in this place; write 'drill' at the top level"));
+}
+
 absl::Status ReadMap(const std::string& block, const YamlNode& map, ConfigFile* file) {
   if (map.is_null()) return absl::OkStatus();
   if (map.kind != YamlNode::Kind::kMapping) {
@@ -130,6 +137,7 @@ absl::Status ReadMap(const std::string& block, const YamlNode& map, ConfigFile* 
     const Flag* const flag = FindFlag(name);
     if (flag == nullptr || flag->name == "config-file") {
       KEEL_RETURN_IF_ERROR(RefuseMistypedRestriction(*pair.first));
+      KEEL_RETURN_IF_ERROR(RefuseMistypedDrill(*pair.first));
       file->unknown_keys.push_back(block.empty() ? written : absl::StrCat(block, ".", written));
       continue;
     }

@@ -221,6 +221,20 @@ std::string ConfigFilePath(const std::vector<Given>& given, const Environment& e
   return std::string(Unwrap(path));
 }
 
+// Returns the setting that an unknown key stands for, or an empty string. A typo counts only if it puts data at risk,
+// because the key may be one of another version of etcd.
+std::string MeantSetting(const std::string& key) {
+  std::string spelled = absl::StrReplaceAll(absl::AsciiStrToLower(key), {{"_", "-"}});
+  if (spelled.starts_with("etcd-")) spelled.erase(0, spelled.find('-') + 1);
+  if (spelled != "config-file" && FindFlag(spelled) != nullptr) return spelled;
+  for (const char* const name :
+       {"data-dir", "wal-dir", "archive-dir", "archive-command", "archive-retention", "archive-recipient",
+        "encryption-key-file", "initial-cluster", "initial-cluster-state", "restore-from"}) {
+    if (TypingErrors(spelled, name) <= 2 || spelled == absl::StrCat(name, "ectory")) return name;
+  }
+  return "";
+}
+
 absl::Status ApplyFile(const std::string& path, CommandLine* line) {
   const auto file = ReadConfigFile(path);
   if (!file.ok()) {
@@ -231,8 +245,7 @@ absl::Status ApplyFile(const std::string& path, CommandLine* line) {
   }
   if (!file->warning.empty()) line->warnings.push_back(absl::StrCat(path, ": ", file->warning));
   for (const std::string& key : file->unknown_keys) {
-    const std::string meant = absl::StrReplaceAll(absl::AsciiStrToLower(key), {{"_", "-"}});
-    if (line->action == CommandLine::Action::kCheck && meant != "config-file" && FindFlag(meant) != nullptr)
+    if (const std::string meant = MeantSetting(key); line->action == CommandLine::Action::kCheck && !meant.empty())
       return absl::FailedPreconditionError(absl::StrCat(path, ": a start would ignore ", key, "; write ", meant));
     line->warnings.push_back(absl::StrCat("unrecognized key in ", path, ": ", key));
   }

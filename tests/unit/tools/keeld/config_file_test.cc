@@ -112,6 +112,21 @@ TEST(ConfigFileTest, WhatIsNotUnderstoodIsNamed) {
   EXPECT_THAT(ParseConfigFile("")->settings, IsEmpty());
 }
 
+TEST(ConfigFileTest, ATypoThatPutsDataAtRiskIsRefused) {
+  EXPECT_THAT(std::string(ParseConfigFile("dril: true").status().message()), HasSubstr("write 'drill'"));
+  const std::string path = absl::StrCat(::testing::TempDir(), "keel-typo-", getpid(), ".yaml");
+  const auto check = [&path](const char* text) {
+    std::ofstream(path) << text;
+    return std::string(ParseCommandLine({"--config-file", path, "--check"}, {}).status().message());
+  };
+  EXPECT_THAT(check("datadir: /var/lib/keel\n"), HasSubstr("would ignore datadir; write data-dir"));
+  EXPECT_THAT(check("archive-retension: 168h\n"), HasSubstr("write archive-retention"));
+  EXPECT_THAT(check("wal-directory: /mnt/log\n"), HasSubstr("write wal-dir"));
+  EXPECT_THAT(check("ETCD_DATA_DIR: /var/lib/keel\n"), HasSubstr("write data-dir"));
+  EXPECT_EQ(check("log-levels: info\n"), "");
+  std::remove(path.c_str());
+}
+
 TEST(ConfigFileTest, AMistypedKeyIsWarnedOfByName) {
   const std::string path = absl::StrCat(::testing::TempDir(), "keel-mistyped-", getpid(), ".yaml");
   std::ofstream(path) << "name: n1\ndata_dir: /var/lib/keel\nsocket-options: {reuse_port: true}\nempty:\n";
