@@ -25,14 +25,6 @@ const archive::History* HistoryOfDirectory(const archive::Catalog& catalog, uint
 }
 
 // The last file may be that of a lagging member.
-int64_t HighestRevisionOf(const archive::History& history) {
-  int64_t revision = 0;
-  for (const archive::ArchiveFile& file : history.files) {
-    if (file.is_usable()) revision = std::max(revision, file.header.last.position.revision);
-  }
-  return revision;
-}
-
 // An encrypted piece gives nothing, because a member has no identity.
 std::shared_ptr<const storage::LogRun> ReadWantedEntries(const archive::History& history,
                                                          const ArchiveQuestion& question) {

@@ -15,6 +15,7 @@ namespace keel::server::archive {
 namespace {
 
 constexpr int kAbandonedBranchesMax = 16;
+constexpr absl::Duration kClockSkewMax = absl::Minutes(1);
 
 // Returns the earliest moment at which two of a directory's pieces begin. The directory has been set back to there.
 const Moment* FindBranchPoint(const FileList& own) {
@@ -169,9 +170,10 @@ std::vector<History> TakeAbandonedBranches(History* history) {
 
 // Sets the history's `abandoned_id` to the last branch that contests it, or else to the last branch. Sets its
 // `contested_id` if any branch contests it.
-void NoteBranches(const std::vector<History>& branches, History* history) {
+void NoteBranches(const std::vector<History>& branches, absl::Time now, History* history) {
   for (const History& branch : branches) {
-    const bool is_contested = IsContested(*history, branch);
+    const bool is_ahead = EndTime(std::ranges::max(UsableFilesOf(*history), {}, EndTime)) > now + kClockSkewMax;
+    const bool is_contested = is_ahead || IsContested(*history, branch);
     if (is_contested) history->contested_id = BranchIdOf(*std::ranges::max(UsableFilesOf(*history), {}, EndIndex));
     if (is_contested || !history->is_contested()) history->abandoned_id = branch.id;
   }
@@ -212,11 +214,11 @@ void DropFilesAtForks(History* history) {
   });
 }
 
-void SeparateBranches(Catalog* catalog) {
+void SeparateBranches(Catalog* catalog, absl::Time now) {
   std::vector<History>& histories = catalog->histories;
   for (auto at = std::ssize(histories) - 1; at >= 0; --at) {
     const std::vector<History> branches = TakeAbandonedBranches(&histories[at]);
-    NoteBranches(branches, &histories[at]);
+    NoteBranches(branches, now, &histories[at]);
     histories.insert(histories.begin() + at, branches.begin(), branches.end());
   }
 }

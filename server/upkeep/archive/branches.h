@@ -1,5 +1,6 @@
 #pragma once
 
+#include "absl/time/clock.h"
 #include "server/upkeep/archive/catalog.h"
 
 namespace keel::server::archive {
@@ -9,7 +10,8 @@ namespace keel::server::archive {
 // history, and inserts the other one before it as an abandoned history. Both have the files from before the fork, so
 // retention must not prune them one by one. It judges by the headers, and does no I/O. If their times leave a doubt
 // which branch has served last, the history is marked as contested.
-void SeparateBranches(Catalog* catalog);
+// A branch that ends after the time `now` has had a wrong clock, so it contests the others instead of outranking them.
+void SeparateBranches(Catalog* catalog, absl::Time now = absl::Now());
 
 // Returns an id for the branch that has this file. It keeps its meaning when another branch becomes the kept one.
 uint64_t BranchIdOf(const ArchiveFile& file);

@@ -240,6 +240,14 @@ Moment LastMomentOf(const History& history) {
   return last;
 }
 
+int64_t HighestRevisionOf(const History& history) {
+  int64_t revision = 0;
+  for (const ArchiveFile& file : history.files) {
+    if (file.is_usable()) revision = std::max(revision, file.header.last.position.revision);
+  }
+  return revision;
+}
+
 const History& LastInUse(const Catalog& catalog) {
   return *std::ranges::max_element(catalog.histories, {}, [](const auto& each) { return LastMomentOf(each).time; });
 }

@@ -84,6 +84,7 @@ Coverage CoverageOf(const History& history);
 std::vector<const ArchiveFile*> UsableFiles(const History& history, FileKind kind);
 
 Moment LastMomentOf(const History& history);
+int64_t HighestRevisionOf(const History& history);
 // Returns the cluster that has written last. One that was founded later may have been given up for it again.
 // REQUIRES: the catalog has a history.
 const History& LastInUse(const Catalog& catalog);

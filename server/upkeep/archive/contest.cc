@@ -8,8 +8,6 @@
 namespace keel::server::archive {
 namespace {
 
-constexpr absl::Duration kContestedFor = absl::Hours(24);
-
 // Returns by how much the clocks behind `ours` are proven to be ahead of those behind `theirs`. A member that is up to
 // date cannot lack an entry that another one has applied.
 absl::Duration FindClockLead(FileList ours, FileList theirs) {

@@ -69,7 +69,8 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
       absl::StrJoin(catalog.histories, ", ", [](std::string* out, const History& each) { *out += HistoryText(each); });
   if (fitting.empty()) {
     return absl::FailedPreconditionError(
-        absl::StrCat(catalog.dir, " is the archive of another cluster: it holds no history ", wanted, ", only ", all));
+        absl::StrCat(catalog.dir, " is the archive of another cluster: it holds no history ", wanted, ", only ", all,
+                     ". An id also ends when the retention removes its files"));
   }
   return absl::FailedPreconditionError(
       absl::StrCat(catalog.dir, " holds the histories of more than one cluster; choose one with --history: ", all));
@@ -279,8 +280,8 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
   int64_t highest_revision = 0;
   // A newer version's file stops the restore, because it could belong to any history.
   for (const History& history : catalog.histories) {
+    highest_revision = std::max(highest_revision, HighestRevisionOf(history));
     for (const ArchiveFile& file : history.files) {
-      if (file.is_usable()) highest_revision = std::max(highest_revision, file.header.last.position.revision);
       if (!absl::IsUnimplemented(file.problem)) continue;
       return absl::FailedPreconditionError(absl::StrCat(dir.name(), "/", file.name.ToString(), ": ",
                                                         file.problem.message(),

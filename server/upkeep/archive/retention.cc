@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <map>
 #include <set>
 #include <tuple>
@@ -11,6 +12,8 @@
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/branches.h"
+#include "server/upkeep/archive/contest.h"
+#include "server/upkeep/archive/file_facts.h"
 
 namespace keel::server::archive {
 namespace {
@@ -54,8 +57,14 @@ bool IsReadable(const Location& dir, const FileName& name) {
   return dir.is_bucket() || access(absl::StrCat(dir.name(), "/", name.ToString()).c_str(), R_OK) == 0;
 }
 
-// A member's sequence numbers ascend with its indexes, unless it has gone back.
+// A recovery skips revisions. A member's sequence numbers ascend with its indexes, unless it has gone back.
 bool MayHaveBranches(const History& history) {
+  const FileList read = UsableFilesOf(history);
+  const auto skips = [](const ArchiveFile* file, const ArchiveFile* next) {
+    const auto entries = static_cast<int64_t>(EndIndex(next) - EndIndex(file));
+    return std::abs(EndRevision(next) - EndRevision(file)) - entries >= kSkippedRevisionsMin;
+  };
+  if (std::ranges::adjacent_find(read, skips) != read.end()) return true;
   std::map<uint64_t, uint64_t> next_sequence;
   for (const ArchiveFile& file : history.files) {
     if (file.name.sequence < std::exchange(next_sequence[file.name.directory_id], file.name.sequence + 1)) return true;
@@ -63,10 +72,21 @@ bool MayHaveBranches(const History& history) {
   return false;
 }
 
-// Returns the index after the last one of the abandoned branches, or zero. Only a base from there on may replace older
-// files: without the files around the fork, the rest of an abandoned branch would pass for the newest part of the log.
-absl::StatusOr<uint64_t> FirstIndexAfterBranches(const Location& dir, const History& history) {
-  if (!MayHaveBranches(history)) return 0;
+// Only a base beyond all abandoned branches may replace older files. Without the files around the fork, the rest of
+// such a branch would pass for a part of the log, and a side that still writes would lose its base.
+struct EndOfBranches {
+  bool Admits(const ArchiveFile* base) const {
+    return !is_contested && EndIndex(base) > index && ServedTime(base) > served;
+  }
+
+  uint64_t index = 0;
+  absl::Time served = absl::InfinitePast();
+  bool is_contested = false;
+};
+
+absl::StatusOr<EndOfBranches> FindEndOfBranches(const Location& dir, const History& history) {
+  EndOfBranches end;
+  if (!MayHaveBranches(history)) return end;
   Catalog catalog{.histories = {history}};
   std::vector<ArchiveFile*> unread;
   for (ArchiveFile& file : catalog.histories.front().files) {
@@ -74,15 +94,34 @@ absl::StatusOr<uint64_t> FirstIndexAfterBranches(const Location& dir, const Hist
   }
   KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kHeader, unread));
   SeparateBranches(&catalog);
-  uint64_t index = 0;
   for (const History& branch : catalog.histories) {
-    if (branch.is_abandoned) index = std::max(index, branch.files.back().name.last_index + 1);
+    end.is_contested = end.is_contested || branch.is_contested();
+    // Only the clocks say which side of a recovery is the abandoned one, so the other side must outlast it clearly.
+    const bool is_other_side =
+        std::abs(HighestRevisionOf(branch) - HighestRevisionOf(catalog.histories.back())) >= kSkippedRevisionsMin;
+    for (const ArchiveFile* const file : branch.is_abandoned ? UsableFilesOf(branch) : FileList()) {
+      end.index = std::max(end.index, EndIndex(file));
+      end.served = std::max(end.served, ServedTime(file) + (is_other_side ? kContestedFor : absl::ZeroDuration()));
+    }
   }
-  return index;
+  return end;
+}
+
+// Reads the header of each directory's last piece, which shows where and when its writer has ended.
+absl::Status CheckLastPieces(const Location& dir, History* history) {
+  std::map<uint64_t, ArchiveFile*> last;
+  for (ArchiveFile& file : history->files) {
+    if (!file.is_base()) last[file.name.directory_id] = &file;
+  }
+  std::vector<ArchiveFile*> unread;
+  for (const auto& [directory, file] : last) {
+    if (file->checked == Checked::kName && IsReadable(dir, file->name)) unread.push_back(file);
+  }
+  return CheckFiles(dir, Checked::kHeader, unread);
 }
 
 absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, History* history, Pruned* pruned) {
-  std::optional<uint64_t> index_min;
+  std::optional<EndOfBranches> branches;
   for (auto base = history->files.rbegin(); base != history->files.rend(); ++base) {
     if (!base->is_base() || base->name.directory_id != rule.origin.directory_id) continue;
     if (base->is_forbidden() && !pruned->has_base) return base->problem;
@@ -92,10 +131,12 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
     if (base->header.first.time > rule.taken_by || base->header.running > rule.running_by) continue;
     const std::vector<const ArchiveFile*> expired = FilesBefore(*history, base->name, rule.origin);
     if (expired.empty()) break;
-    if (!index_min.has_value()) {
-      KEEL_ASSIGN_OR_RETURN(index_min, FirstIndexAfterBranches(dir, *history));
+    if (!branches.has_value()) {
+      KEEL_RETURN_IF_ERROR(CheckLastPieces(dir, history));
+      KEEL_ASSIGN_OR_RETURN(branches, FindEndOfBranches(dir, *history));
+      pruned->is_contested = pruned->is_contested || branches->is_contested;
     }
-    if (base->name.last_index < index_min) continue;
+    if (!branches->Admits(&*base)) continue;
     // Verifies this base before removing older files, because restores will depend on it.
     KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &*base));
     if (!base->is_usable()) {
@@ -138,9 +179,10 @@ absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by) 
   KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
   Pruned pruned;
   for (History& history : catalog.histories) {
-    const auto newest = std::find_if(history.files.rbegin(), history.files.rend(),
-                                     [](const ArchiveFile& file) { return file.is_usable(); });
-    if (newest == history.files.rend()) continue;
+    const auto newest = std::ranges::max_element(history.files, {}, [](const ArchiveFile& file) {
+      return std::pair(file.is_usable() ? file.header.last.time : absl::InfinitePast(), file.name.last_index);
+    });
+    if (!newest->is_usable()) continue;
     RetentionRule rule{.origin = newest->header.origin, .taken_by = taken_by};
     for (const uint64_t member : newest->header.origin.member_directories) {
       rule.origin.directory_id = member;

@@ -17,6 +17,7 @@ class Skip {
     FileList skips;
     std::ranges::copy_if(after, std::back_inserter(skips), HasSkip);
     if (!skips.empty()) {  // The side may have begun to archive only after its skip.
+      shows_fork_ = true;
       revision_ = std::ranges::max(skips, {}, FirstIndex)->header.first.position.revision;
       is_recovery_ = skips.front()->header.origin.member_directories.size() == 1;
       // The side begins with an election, and in a recovery with the removal of the other members one term earlier.
@@ -37,6 +38,8 @@ class Skip {
 
   // Returns the files with entries that the skipping side lacks.
   FileList LeftBehind() const {
+    // Once the retention has removed the fork, nothing tells the shared entries from those of another side.
+    if (!shows_fork_ && HasRival()) return rest_;
     FileList left;
     std::ranges::copy_if(rest_, std::back_inserter(left),
                          [this](auto* file) { return Differs(file) || HasServedOn(file); });
@@ -53,8 +56,9 @@ class Skip {
 
   FileList side_;
   FileList rest_;
-  const absl::Time time_;  // The earliest end time of a file after the skip.
-  const Position first_;   // The earliest end position of a file after the skip.
+  const absl::Time time_;    // The earliest end time of a file after the skip.
+  const Position first_;     // The earliest end position of a file after the skip.
+  bool shows_fork_ = false;  // A piece has the skip itself.
   bool is_recovery_ = false;
   uint64_t term_ = first_.term;                             // The skipping side's first term.
   int64_t revision_ = std::numeric_limits<int64_t>::max();  // The last revision before the skip.

@@ -52,7 +52,7 @@ class ArchivedOutage {
   std::vector<History> Separated() const {
     Catalog catalog{.histories = {history_}};
     std::ranges::stable_sort(catalog.histories[0].files, {}, [](const auto& file) { return file.name.last_index; });
-    SeparateBranches(&catalog);
+    SeparateBranches(&catalog, now_);
     for (History& history : catalog.histories) DropFilesAtForks(&history);
     return catalog.histories;
   }

@@ -39,10 +39,10 @@ class BranchesTest : public ::testing::Test {
   }
 
   History TakeFiles() { return std::exchange(history_, {}); }
-  std::vector<History> Separated() const {
+  std::vector<History> Separated(absl::Time now = absl::InfiniteFuture()) const {
     Catalog catalog{.histories = {history_}};
     std::ranges::stable_sort(catalog.histories[0].files, {}, [](const auto& file) { return file.name.last_index; });
-    SeparateBranches(&catalog);
+    SeparateBranches(&catalog, now);
     for (History& history : catalog.histories) DropFilesAtForks(&history);
     return catalog.histories;
   }
@@ -119,6 +119,25 @@ TEST_F(BranchesTest, SidesThatServeAtOnceAreContestedUntilOneHasGoneOnAlone) {
   ExpectTwoContestedSides();
   Add(kOther, 150 + kDay, Old(31, 3));
   ExpectKept(Old(31, 3));
+}
+
+TEST_F(BranchesTest, ASideThatReturnsAfterTheForkHasExpiredIsNotThePastOfTheRecoveredOne) {
+  Add(kSurvivor, 100, Recovered(500));
+  for (int step = 0; step < 5; ++step) {
+    Add(kOther, 200 + 10 * step, Old(20 + step, 3));
+    if (step > 0) ExpectTwoContestedSides();
+    Add(kSurvivor, 205 + 10 * step, Recovered(501 + step));
+    ExpectTwoContestedSides();
+    EXPECT_EQ(Kept().files.front().name.directory_id, kSurvivor);
+  }
+}
+
+TEST_F(BranchesTest, ARecoveryThatEndsInTheFutureOutranksNoSide) {
+  Share();
+  Add(kSurvivor, 3700, Recovered(50));
+  Add(kOther, 200, Old(14, 3));
+  EXPECT_FALSE(Separated().back().is_contested());
+  EXPECT_TRUE(Separated(absl::FromUnixSeconds(1'800'000'300)).back().is_contested());
 }
 
 TEST_F(BranchesTest, ASideThatServesBetweenTwoFilesOfTheRecoveredOneContestsIt) {
