@@ -811,7 +811,7 @@ class ServerImpl final : public Server {
     reencryptor_.emplace(&data_.key_scope->keys(), data_.data_dir.get(), data_.store.get(), metrics_.get());
     StopLater(reencryptor_);
     if (archiver_ != nullptr) archiver_->Start();
-    joining_.emplace(&config_, data_.join_file->record(), &member_, peers_.get());
+    joining_.emplace(&config_, &data_, &member_, peers_.get());
     StopLater(joining_);
     rollback_->Start(&member_, &*store_, LocksOfLayers(), data_.identity.starts);
     StopLater(rollback_);

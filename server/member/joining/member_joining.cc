@@ -22,8 +22,7 @@ joining::Profile OwnProfile(const Config& config, uint64_t member_id) {
 
 }  // namespace
 
-MemberJoining::MemberJoining(const Config* config, const joining::Record& record, const Member* member,
-                             PeerNetwork* network)
+MemberJoining::MemberJoining(const Config* config, const Bootstrapped* data, const Member* member, PeerNetwork* network)
     : config_(*config), member_(member), declared_size_(ReadClusterSize(*config).value_or(0)) {
   if (!config_.leader_zones.empty() && config_.zone.empty())
     KEEL_LOG_WARN("--leader-zones cannot prefer this member, because it has no --zone");
@@ -32,6 +31,10 @@ MemberJoining::MemberJoining(const Config* config, const joining::Record& record
     if (declared_size_ != 0 || config_.join.empty()) return declared_size_.load();
     return ProfileOf(LayoutOf(*member_->state), member_->member_id).declared_size();
   };
+  const auto is_damaged = [member, data] {
+    return !member->data_health().ok() || !data->store->CheckFilesExist().ok() || !data->log->CheckFilesExist().ok();
+  };
+  const joining::Record record = data->join_file->record();
   keeper_ = std::make_unique<LayoutKeeper>(
       LayoutKeeper::Options{
           .profile = OwnProfile(config_, member->member_id),
@@ -40,7 +43,7 @@ MemberJoining::MemberJoining(const Config* config, const joining::Record& record
           .autopilot = {.stable = config_.stabilization_time, .remove_dead_after = config_.remove_dead_after},
           .request_timeout = member->limits.request_timeout,
           .has_caught_up = [member] { return member->HasCaughtUp(); },
-          .is_damaged = [member] { return !member->data_health().ok() || !member->state->CheckFilesExist().ok(); }},
+          .is_damaged = is_damaged},
       LayoutKeeper::Parts{member->node, member->state, member->proposer, network, member->changer, member->versions});
   AddMetrics();
   if (!config_.cluster_size_file.empty()) job_.Start(kSizeFilePoll);

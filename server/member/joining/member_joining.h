@@ -8,6 +8,7 @@
 #include "base/job.h"
 #include "server/cluster/joining/join_peers.h"
 #include "server/cluster/joining/layout_keeper.h"
+#include "server/member/bootstrap.h"
 #include "server/member/config.h"
 #include "server/member/joining/waiting_log.h"
 #include "server/store/member.h"
@@ -18,8 +19,8 @@ namespace keel::server {
 // Thread-safe. It must live until the member changer has stopped.
 class MemberJoining {
  public:
-  // `config` outlives it. The other pointers must live until Stop().
-  MemberJoining(const Config* config, const joining::Record& record, const Member* member, PeerNetwork* network);
+  // `config` and `data` outlive it. The other pointers must live until Stop().
+  MemberJoining(const Config* config, const Bootstrapped* data, const Member* member, PeerNetwork* network);
 
   // Tells it that the member has caught up.
   void Wake() { keeper_->Wake(); }
