@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <optional>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "base/status_macros.h"
@@ -76,34 +77,39 @@ absl::StatusOr<bool> IsLaterGeneration(const std::string& generation, const std:
   return later.ok() && earlier.ok() && later->applied.index > earlier->applied.index;
 }
 
+// Makes a folder damaged-N, and lets `move` create the generation in it.
+absl::StatusOr<LaterState> SetAside(const std::string& state_dir,
+                                    absl::FunctionRef<absl::Status(const std::string& to)> move) {
+  KEEL_ASSIGN_OR_RETURN(const std::string folder, CreateAsideFolder(state_dir));
+  const std::string name = absl::StrCat(kGenerationPrefix, 1);
+  KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), folder + "/CURRENT", name + "\n"));
+  const std::string generation = absl::StrCat(folder, "/", name);
+  KEEL_RETURN_IF_ERROR(move(generation));
+  KEEL_RETURN_IF_ERROR(Disk::Real().SyncDir(folder));
+  return LaterState{folder, ReadRocksPoint(generation).value_or(StatePoint()).applied};
+}
+
 }  // namespace
 
-absl::StatusOr<std::vector<std::string>> SetLaterStatesAside(const std::string& state_dir) {
-  std::vector<std::string> folders;
-  const auto new_generation = [&]() -> absl::StatusOr<std::string> {
-    KEEL_ASSIGN_OR_RETURN(folders.emplace_back(), CreateAsideFolder(state_dir));
-    const std::string name = absl::StrCat(kGenerationPrefix, 1);
-    KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), folders.back() + "/CURRENT", name + "\n"));
-    return absl::StrCat(folders.back(), "/", name);
-  };
+absl::StatusOr<std::vector<LaterState>> SetLaterStatesAside(const std::string& state_dir) {
+  std::vector<LaterState> states;
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> current, CurrentGeneration(state_dir));
-  if (!current.has_value()) return folders;
+  if (!current.has_value()) return states;
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> generations, ListIfThere(state_dir));
   for (const std::string& name : generations) {
     const std::string generation = absl::StrCat(state_dir, "/", name);
     if (NumberInName(name, kGenerationPrefix) == 0 || generation == *current) continue;
     KEEL_ASSIGN_OR_RETURN(const bool is_later, IsLaterGeneration(generation, *current));
     if (!is_later) continue;
-    KEEL_ASSIGN_OR_RETURN(const std::string to, new_generation());
-    KEEL_RETURN_IF_ERROR(Disk::Real().Rename(generation, to));
-    KEEL_RETURN_IF_ERROR(Disk::Real().SyncDir(folders.back()));
+    const auto rename = [&generation](const std::string& to) { return Disk::Real().Rename(generation, to); };
+    KEEL_ASSIGN_OR_RETURN(states.emplace_back(), SetAside(state_dir, rename));
   }
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> files, ListIfThere(*current));
   KEEL_ASSIGN_OR_RETURN(const std::string manifest, FindLaterManifest(*current, files));
-  if (manifest.empty()) return folders;
-  KEEL_ASSIGN_OR_RETURN(const std::string to, new_generation());
-  KEEL_RETURN_IF_ERROR(MoveManifest(manifest, files, *current, to));
-  return folders;
+  if (manifest.empty()) return states;
+  const auto move = [&](const std::string& to) { return MoveManifest(manifest, files, *current, to); };
+  KEEL_ASSIGN_OR_RETURN(states.emplace_back(), SetAside(state_dir, move));
+  return states;
 }
 
 }  // namespace keel::storage

@@ -7,11 +7,17 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "storage/state/state_store.h"
 
 namespace keel::storage {
 
-// Moves each such later state into a folder damaged-N, which has the layout of `state_dir`. Returns those folders.
+struct LaterState {
+  std::string folder;       // It is named damaged-N, and has the layout of the state's folder.
+  AppliedPosition applied;  // It is zero if the files do not open.
+};
+
+// Moves each such later state into a folder of its own in `state_dir`.
 // REQUIRES: the state in `state_dir` is not open.
-absl::StatusOr<std::vector<std::string>> SetLaterStatesAside(const std::string& state_dir);
+absl::StatusOr<std::vector<LaterState>> SetLaterStatesAside(const std::string& state_dir);
 
 }  // namespace keel::storage

@@ -391,8 +391,7 @@ class StartRules {
   bool Competes(const Standing& other) const { return Compete(own_, other) || Replaces(other); }
   bool Replaces(const Standing& other) const {
     return other.founding_id() != own_.founding_id() && !HasSideYielded(other, survey_) &&
-           (absl::c_linear_search(other.former_foundings(), own_.founding_id()) ||
-            (other.has_recovery() && other.recovery().founding_id() == own_.founding_id()));
+           (absl::c_linear_search(other.former_foundings(), own_.founding_id()) || HasGivenUp(other, own_));
   }
   bool IsReplaced() const {
     return FindAnswer([this](const Standing& other) { return Replaces(other); }) != nullptr;
@@ -550,8 +549,13 @@ class StartRules {
     if (MayRun()) return std::nullopt;
     if (own_.state() == Standing::MISSING || own_.log() == Standing::MISSING)
       return Decision{kWait, TroubleOf(own_) + "; it waits for the volume, or for a peer that can replace it"};
-    if (now_.has_no_peers)
-      return Lost("No other member can repair this one: restore a backup or its archive (docs/outage.md)");
+    if (now_.has_no_peers) {
+      const bool token_keeps_most =
+          own_.state() == Standing::SOUND && !own_.loss_token().empty() && own_.archived_index() <= own_.last_index();
+      return Lost(token_keeps_most
+                      ? "No other member can repair this one, and only a backup from after the damage has more"
+                      : "No other member can repair this one: restore a backup or its archive (docs/outage.md)");
+    }
     return Decision{kWait, TroubleOf(own_) + "; it changes nothing until a peer can replace it"};
   }
   Decision Lost(const char* advice) const {
@@ -597,6 +601,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_has_yielded();
   record->clear_stopped_for();
   record->clear_stopped_at();
+  record->clear_later_state();
   *record->mutable_ancestry() = now.own.ancestry();
   CutAncestry(decision.drops_fork ? 0 : now.own.last_index(), record->mutable_ancestry());
   if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);

@@ -23,7 +23,7 @@ bool ClaimsMemberOf(const joining::Standing& lister, const Fellows& side) {
 bool HasRecoveredFrom(const joining::Standing& member, const joining::Standing& other) {
   return member.founding_id() != other.founding_id() &&
          (absl::c_linear_search(member.former_foundings(), other.founding_id()) ||
-          (IsOnlyVoter(member) && member.has_recovery() && member.recovery().founding_id() == other.founding_id()));
+          (IsOnlyVoter(member) && HasGivenUp(member, other)));
 }
 
 }  // namespace

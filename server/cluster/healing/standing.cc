@@ -159,6 +159,10 @@ std::string LossTokenOf(const Standing& member, const std::string& incident) {
 
 bool HasToken(const Standing& member) { return !member.recovery_token().empty() || CanAcceptLoss(member); }
 
+bool HasGivenUp(const Standing& member, const Standing& other) {
+  return member.has_recovery() && member.recovery().founding_id() == other.founding_id();
+}
+
 bool IsVoter(const Standing& member) { return absl::c_linear_search(member.voters(), member.member_id()); }
 
 bool IsOnlyVoter(const Standing& member) {
@@ -323,7 +327,8 @@ const Standing* Fellows::BestVoter() const {
 
 bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const {
   const uint64_t held = LastValidIndex(best);
-  if (member.archived_index() > held || member.archive_has_later_history()) return true;
+  if (std::max(member.archived_index(), member.later_state_index()) > held || member.archive_has_later_history())
+    return true;
   const bool has_had_more = member.synced_index() > held;
   if (member.is_set_back()) {
     const auto answers = [this](const std::string& name) {
@@ -382,10 +387,10 @@ const Standing* Fellows::RestoredBeyond(uint64_t index) const {
   return best != restored_.end() && (*best)->applied_index() > index ? *best : nullptr;
 }
 
-uint64_t Fellows::LastValidIndex(const Standing& member) const {
-  uint64_t valid = member.last_index();
+uint64_t Fellows::LastValidIndex(std::pair<uint64_t, uint64_t> log_end) const {
+  uint64_t valid = log_end.second;
   const auto heed = [&](uint64_t term, uint64_t index) {
-    if (term > member.last_term() && index > 0) valid = std::min(valid, index - 1);
+    if (term > log_end.first && index > 0) valid = std::min(valid, index - 1);
   };
   for (const Standing* const other : Archivists()) heed(other->archived_term(), other->archived_index());
   for (const Standing* const other : restored_) heed(other->last_term(), other->applied_index());

@@ -68,6 +68,8 @@ bool CanAcceptLoss(const joining::Standing& member);
 std::string LossTokenOf(const joining::Standing& member, const std::string& incident);
 // Returns true if the operator can make the cluster go on from this member's data.
 bool HasToken(const joining::Standing& member);
+// Returns true if the last recovery of `member` has left the founding of `other`.
+bool HasGivenUp(const joining::Standing& member, const joining::Standing& other);
 // Returns true for a member of a version before 0.4. It does not describe its damage, and lends no state or entries.
 bool IsOlderVersion(const joining::Standing& member);
 // Returns true for a version before 0.4 without --join, which does not say where its log ends.
@@ -123,7 +125,8 @@ class Fellows {
   const joining::Standing* RestoredBeyond(uint64_t index) const;
   // Returns the member's last entry, or an earlier one if a later term is known to have committed others in the place
   // of its last ones. The log of a former leader can be the longest one, and still lack writes.
-  uint64_t LastValidIndex(const joining::Standing& member) const;
+  uint64_t LastValidIndex(const joining::Standing& member) const { return LastValidIndex(LogEnd(member)); }
+  uint64_t LastValidIndex(std::pair<uint64_t, uint64_t> log_end) const;
   // Returns the process with the newest Standing.former_data of the founding of `member`, or null. If the cluster
   // cannot go on from `member`, the data of another founding is better than none.
   const joining::Standing* NewestFormerMember(const joining::Standing& member) const;

@@ -229,17 +229,40 @@ std::vector<const joining::Standing*> FurtherLogsFor(const joining::Standing& ho
   return further;
 }
 
+bool BeatsOtherRestores(uint64_t index, const Fellows& fellows) {
+  return index > fellows.BestArchivist().archived_index() && fellows.RestoredBeyond(index) == nullptr;
+}
+
 // Returns the process that has lost its place with later writes than `best` and the archive hold, or null. `best` may
 // be null.
 const joining::Standing* BestFormerMember(const Fellows& fellows, const joining::Standing* best) {
   const joining::Standing* const former = fellows.NewestFormerMember(best != nullptr ? *best : *fellows.all().front());
   if (former == nullptr || (best != nullptr && LogEnd(former->former_data()) <= LogEnd(*best))) return nullptr;
-  joining::Standing log;
-  log.set_last_term(former->former_data().last_term());
-  log.set_last_index(former->former_data().last_index());
-  const uint64_t index = fellows.LastValidIndex(log);
-  return index > fellows.BestArchivist().archived_index() && fellows.RestoredBeyond(index) == nullptr ? former
-                                                                                                      : nullptr;
+  return BeatsOtherRestores(fellows.LastValidIndex(LogEnd(former->former_data())), fellows) ? former : nullptr;
+}
+
+// This is data that no member can run on, but which a restore takes in the place of a backup.
+struct SetAsideData {
+  std::string member;
+  uint64_t index = 0;  // It is zero if there is no such data.
+  std::string finding;
+  std::string source;
+};
+
+SetAsideData BestSetAsideData(const Fellows& fellows) {
+  const joining::Standing* const best = fellows.Newest(HasToken);
+  SetAsideData data;
+  if (const joining::Standing* const former = BestFormerMember(fellows, best); former != nullptr) {
+    const bool is_in_place = former->is_outside() && HasAdmittedState(*former);
+    data = {former->name(), former->former_data().last_index(), " has lost its place, but its data",
+            is_in_place ? "the data directory" : "the newest folder former-*"};
+  }
+  const joining::Standing& keeper = *std::ranges::max(fellows.all(), {}, &joining::Standing::later_state_index);
+  const uint64_t index = keeper.later_state_index();
+  if (index <= std::max(data.index, best != nullptr ? fellows.LastValidIndex(*best) : 0) ||
+      !BeatsOtherRestores(index, fellows))
+    return data;
+  return {keeper.name(), index, " keeps a later state, which", "the newest folder state/damaged-*"};
 }
 
 // These restores lose less than the other steps, but need data that no member can check.
@@ -251,23 +274,23 @@ void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
                     ", which has later writes of another cluster or branch. Only if `keelctl archive status` shows "
                     "that you do not want those, ");
   }
-  const joining::Standing* const former = BestFormerMember(fellows, fellows.Newest(HasToken));
-  const uint64_t former_index = former != nullptr ? former->former_data().last_index() : 0;
-  const joining::Standing* const restored = fellows.RestoredBeyond(former_index);
+  const SetAsideData aside = BestSetAsideData(fellows);
+  const joining::Standing* const restored = fellows.RestoredBeyond(aside.index);
   if (const joining::Standing* const holder =
-          BestLogForRestore(fellows, restored != nullptr ? restored->applied_index() : former_index);
+          BestLogForRestore(fellows, restored != nullptr ? restored->applied_index() : aside.index);
       holder != nullptr) {
-    absl::StrAppend(&way->advice, HowToUseLog(*holder, FurtherLogsFor(*holder, fellows), fellows.BestArchivist()),
-                    ". Only if that fails, ");
+    absl::StrAppend(&way->advice, HowToUseLog(*holder, FurtherLogsFor(*holder, fellows), fellows.BestArchivist()));
+    if (aside.index != 0 && aside.index >= std::max(holder->log_start(), holder->resumes_after()))
+      absl::StrAppend(&way->advice, "; `keelctl snapshot restore` takes ", aside.source, " of ", aside.member,
+                      " as such a backup");
+    way->advice += ". Only if that fails, ";
   }
-  if (former == nullptr) return;
-  way->former_member = former->name();
-  absl::StrAppend(&way->finding, "; ", former->name(), " has lost its place, but its data reaches entry ",
-                  former_index);
-  absl::StrAppend(&way->advice, "restore a snapshot from a --drill of the ",
-                  former->is_outside() && HasAdmittedState(*former) ? "data directory" : "newest folder former-*",
-                  " of ", former->name(), ", or a later backup ", kRestoreSection,
-                  ". That loses any write after entry ", former_index, ". Only if that data is unusable, ");
+  if (aside.index == 0) return;
+  way->former_member = aside.member;
+  absl::StrAppend(&way->finding, "; ", aside.member, aside.finding, " reaches entry ", aside.index);
+  absl::StrAppend(&way->advice, "run `keelctl snapshot restore` with ", aside.source, " of ", aside.member,
+                  ", or a later backup ", kRestoreSection, ". That loses any write after entry ", aside.index,
+                  ". Only if that data is unusable, ");
 }
 
 void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string& token_file, WayOut* way) {
@@ -327,7 +350,8 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     absl::StrAppend(&way->finding, "; no member that answers has a state to go on with");
   }
   if (archivist.archived_index() == 0) {
-    absl::StrAppend(&way->advice, "restore a backup ", kRestoreSection, ". That loses every write since the backup");
+    absl::StrAppend(&way->advice, "restore the newest backup ", kRestoreSection,
+                    ". That loses every write since the backup");
   } else {
     absl::StrAppend(&way->finding, ", but the archive reaches entry ", archivist.archived_index());
     absl::StrAppend(&way->advice, "restore the --archive-dir of ", archivist.name(), " ", kRestoreSection, ". ",
@@ -412,7 +436,7 @@ bool HasLogForRestore(const joining::Standing& member) {
 std::string HowToUseLog(const joining::Standing& member, const std::vector<const joining::Standing*>& further,
                         const joining::Standing& archivist) {
   std::string how = archivist.archived_index() == 0
-                        ? "restore a backup"
+                        ? "restore the newest backup"
                         : absl::StrCat("restore the --archive-dir of ", archivist.name(), ", or a later backup,");
   absl::StrAppend(&how, " with --with-log and the data directory of ", member.name());
   uint64_t start = member.log_start();

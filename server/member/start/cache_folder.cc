@@ -45,11 +45,14 @@ absl::StatusOr<std::string> CacheFolder(bool creates) {
   return folder;
 }
 
-std::string CacheNameOf(const Config& config) {
+std::string CacheNameOf(const std::string& text) {
   Sha256 hash;
-  hash.Update(AbsoluteDir(config.data_dir) + config.name);  // Members in sandboxes of one host may have the same path.
+  hash.Update(text);
   return absl::BytesToHexString(hash.Finish().substr(0, 8));
 }
+
+// Members in sandboxes of one host may have the same path.
+std::string CacheNameOf(const Config& config) { return CacheNameOf(AbsoluteDir(config.data_dir) + config.name); }
 
 std::string CachePathOf(const std::string& name) {
   const absl::StatusOr<std::string> folder = CacheFolder(/*creates=*/false);

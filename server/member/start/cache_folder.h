@@ -15,6 +15,7 @@ absl::StatusOr<std::string> CacheFolder(bool creates);
 
 // Returns the stem of this member's names in that folder. It follows from --name and the path of --data-dir.
 std::string CacheNameOf(const Config& config);
+std::string CacheNameOf(const std::string& text);
 
 // Returns the path of a file in that folder, or an empty string if there is no such folder.
 std::string CachePathOf(const std::string& name);

@@ -19,11 +19,12 @@
 #include "server/member/start/last_place.h"
 #include "server/member/start/lost_identity.h"
 #include "server/member/start/mount_table.h"
+#include "server/member/start/other_paths.h"
+#include "server/member/start/overwritten_state.h"
 #include "storage/data_files.h"
 #include "storage/encryption/inventory.h"
 #include "storage/member_disk.h"
 #include "storage/state/current_files.h"
-#include "storage/state/later_state.h"
 #include "storage/state/medium.h"
 
 namespace keel::server {
@@ -64,16 +65,6 @@ absl::Status CheckIsEmpty(const Config& config) {
   return absl::DataLossError(absl::StrCat(
       "data directory ", config.data_dir,
       " holds data but no file MEMBER that says whose; restore that file, or give this member an empty directory"));
-}
-
-absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenBesideLaterStates(storage::DataDir& dir) {
-  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> folders, storage::SetLaterStatesAside(dir.state_dir()));
-  for (const std::string& folder : folders) {
-    KEEL_LOG_WARN(
-        "an older copy has been written over the state; the later state is kept (docs/outage.md, \"Older copies\")",
-        {{"path", folder}});
-  }
-  return OpenStore(dir);
 }
 
 raft::EntryId PositionOf(const storage::StateStore& store) {
@@ -184,6 +175,7 @@ absl::Status FoundData::LookAtFiles(const std::optional<VolumeNote>& note) {
     return absl::OkStatus();
   }
   KEEL_RETURN_IF_ERROR(CountStartsInLog());
+  found_.was_forced_since = note.has_value() && note->was_forced;
   return Describe(note);
 }
 
@@ -222,9 +214,9 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
   std::optional<std::string> advice;
   if (is_empty) advice = FindPendingMount({dir, dir + "/state", dir + "/log", config_.wal_dir});
   if (own.log() == Standing::MISSING) advice = FindPendingMount({dir + "/log"});
+  const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
+  const FoundOnVolumes found{own, member_->identity.starts, log_end, config_.has_run, member_->identity.name};
   if (note.has_value() && !advice.has_value()) {
-    const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
-    const FoundOnVolumes found{own, member_->identity.starts, log_end, config_.has_run, member_->identity.name};
     advice = FindWrongVolume(config_, *note, found);
     if (advice.has_value() && config_.has_run) NoteExchange(config_, *note);
     if (IsFellowsDirectory(config_, *note, found)) own.set_directory_of(found.name);
@@ -236,6 +228,7 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
         "--wal-dir has this member's log, but ", dir,
         " has no file MEMBER; mount it, or empty --wal-dir too, which gives its entries up. If no other member has "
         "them, restore with --with-log instead (docs/outage.md)");
+  if (!advice.has_value() && !is_empty && HeedsOtherPaths()) advice = FindLaterPath(config_, found);
   if (!advice.has_value()) return false;
   Close();
   TakeIdsOf(note, &own);
@@ -243,6 +236,9 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
   found_.damage = *std::move(advice);
   return true;
 }
+
+// The data of a former release opens unchanged, however often it is copied.
+bool FoundData::HeedsOtherPaths() const { return !config_.drill && join_file_->record().started_at() != 0; }
 
 absl::Status FoundData::OpenDir() {
   if (member_->data_dir != nullptr) return absl::OkStatus();
@@ -265,7 +261,7 @@ absl::Status FoundData::LookAtState() {
   const absl::StatusOr<std::optional<std::string>> current = storage::CurrentGeneration(dir.state_dir());
   absl::StatusOr<std::unique_ptr<storage::StateStore>> store =
       current.ok() && !current->has_value() ? absl::DataLossError(dir.state_dir() + "/CURRENT is missing")
-                                            : OpenBesideLaterStates(dir);
+                                            : OpenBesideLaterStates(dir, join_file_.get());
   if (absl::IsDataLoss(store.status()) || storage::IsDeviceError(store.status())) {
     found_.own.set_state(IsAbsence(store.status().message()) ? Standing::MISSING : Standing::DAMAGED);
     AddDamage(store.status().message());
@@ -378,7 +374,9 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
                                              {.hard_state = log.hard_state, .last = raft::Index(own.last_index())}));
   own.set_founding_id(founding.value_or(0));
   if (!founding.has_value()) own.set_is_outside(true);
-  CompareWithVolumeNote(note);
+  CompareWithVolumeNote(HeedsOtherPaths() ? ReadLastNoteOf(config_, own.directory_id()) : note);
+  if (!config_.drill)
+    CompareWithLaterState(join_file_->record().later_state(), member_->data_dir->state_dir(), &found_);
   // The file PEERS also knows the members that have joined since the state's last flush.
   KEEL_ASSIGN_OR_RETURN(member_->seen, ReadPeersFile(config_.data_dir));
   if (own.log() != Standing::SOUND && HasState(own)) {
@@ -417,7 +415,6 @@ absl::Status FoundData::DescribeNames(const raft::Membership& newest) {
 
 void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   Standing& own = found_.own;
-  found_.was_forced_since = note.has_value() && note->was_forced;
   if (!note.has_value() || !CanVote(own) || !HasState(own) || !found_.damage.empty()) return;
   const uint64_t starts = member_->identity.starts;
   // Two copies may have had the same number of starts. The time of an earlier start shows only that JOIN is old.
@@ -437,6 +434,7 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   }
   own.set_is_set_back(!found_.damage.empty());
   if (!own.is_set_back() || note->cluster_id != own.cluster_id()) return;
+  if (note->real_dir != RealDir(config_.data_dir)) AddDamage("that run was on " + note->real_dir);
   if (note->directory_id == own.directory_id()) {
     // A log that is ahead of the vote file is on a volume that has not been set back.
     const bool has_current_log = own.last_index() > own.synced_index() && !lacks_entries;
@@ -555,6 +553,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
         "taken a lock since the backup");
   }
   KEEL_RETURN_IF_ERROR(OpenLog(decision));
+  KEEL_RETURN_IF_ERROR(RecallUsedRevision());
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
   const int64_t now = std::max(absl::ToUnixMicros(absl::Now()), join_file_->record().started_at() + 1);
   // These fields only help after an accident, so a full disk must not stop the start here.
@@ -568,6 +567,14 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
+}
+
+// This start replaces the note, so the file JOIN has to keep its revision until the rollback has passed that.
+absl::Status FoundData::RecallUsedRevision() {
+  if (!join_file_->record().owed_rollback().advances_revision()) return absl::OkStatus();
+  return join_file_->Update([noted = HighestNotedRevision(config_)](joining::Record& record) {
+    record.mutable_owed_rollback()->set_used_revision(std::max(record.owed_rollback().used_revision(), noted));
+  });
 }
 
 absl::Status FoundData::OpenLog(const Decision& decision) {

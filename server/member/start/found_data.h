@@ -50,6 +50,7 @@ class FoundData {
   absl::Status LookAtFiles(const std::optional<VolumeNote>& note);
   // Returns true if the member must wait for a mount, and then describes it as one that cannot use its files.
   bool AwaitsVolume(const std::optional<VolumeNote>& note);
+  bool HeedsOtherPaths() const;
   absl::Status RestoreIdentity();
   absl::Status OpenDir();
   absl::Status LookAtState();
@@ -64,6 +65,7 @@ class FoundData {
   void AddDamage(absl::string_view what);
   DamageNote Incident() const;
   storage::RaftLogOptions LogOptions() const;
+  absl::Status RecallUsedRevision();
   absl::Status OpenLog(const Decision& decision);
 
   const Config& config_;

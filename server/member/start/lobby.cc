@@ -20,6 +20,7 @@
 #include "server/member/start/archived_run.h"
 #include "server/member/start/found_data.h"
 #include "server/member/start/inquiry.h"
+#include "server/member/start/other_paths.h"
 #include "server/member/start/waiting_page.h"
 
 namespace keel::server {
@@ -207,6 +208,7 @@ class Lobby {
       case kWait:
         break;
       case kRefuse:
+        WarnOfPassedOverPath(situation.own.directory_id());
         outcome_.emplace(absl::Status(decision.code, decision.reason));
         break;
       case kRetire:
@@ -231,7 +233,7 @@ class Lobby {
         return Apply(situation);
       case kFound:
         WarnOfPassedOverArchive(NewestList(survey));
-        return Finish(data_.Create(std::nullopt));
+        return Found();
       case kEnter: {
         KEEL_ASSIGN_OR_RETURN(Joined joined, FindInCluster(config_, *NewestList(survey)));
         WarnOfPassedOverArchive(NewestList(survey));
@@ -248,6 +250,7 @@ class Lobby {
   absl::Status Open(const Decision& decision, const Situation& situation, const Survey& survey) {
     EndWait();
     if (!decision.reason.empty()) KEEL_LOG_WARN(decision.reason, {{"damage", situation.damage}});
+    WarnOfPassedOverPath(situation.own.directory_id());
     const bool loses_entries = decision.accepts_loss && situation.own.log() != joining::Standing::SOUND;
     const bool goes_back = decision.unasked_rollback.has_value();
     if (goes_back) gone_back_ = "the members have started on older copies of their data directories";
@@ -291,6 +294,22 @@ class Lobby {
     if (gone_back_.empty()) return;
     KEEL_LOG_WARN(gone_back_ +
                   "; to keep those writes, restore them with `keelctl restore --history` (docs/outage.md)");
+  }
+
+  // The member does not wait, because programs start unrelated clusters at the same address, one after the other.
+  void WarnOfPassedOverPath(uint64_t directory_id = 0) {
+    const std::string dir = config_.drill ? "" : FindPassedOverPath(config_, directory_id);
+    if (dir.empty()) return;
+    gone_back_ = absl::StrCat("another data directory has served at the address of ", config_.name,
+                              ", and has writes that its present one lacks; its log names the path");
+    KEEL_LOG_WARN(
+        "another data directory has served at this address, and has writes that this one lacks; check --data-dir",
+        {{"data-dir", config_.data_dir}, {"other-data-dir", dir}});
+  }
+
+  absl::Status Found() {
+    WarnOfPassedOverPath();
+    return Finish(data_.Create(std::nullopt));
   }
 
   // The newcomer may be the last member that can find the one whose place it takes.
@@ -343,6 +362,7 @@ class Lobby {
       Joined joined{.cluster_id = grant->cluster_id(), .member_id = grant->granted_id()};
       AddPeersOf(*grant, joined.member_id, &joined.peers);
       if (after.record().promised_attempt() == 0) WarnOfPassedOverArchive(&*grant);
+      if (after.record().promised_attempt() != 0 && grant->rollback_index() == 0) WarnOfPassedOverPath();
       return Enter(std::move(joined), *grant);
     }
     if (!after.founds()) {
@@ -363,7 +383,7 @@ class Lobby {
     if (const Decision decision = Decide(situation, survey); decision.step != kFound) {
       KEEL_RETURN_IF_ERROR(Wait(situation, decision.reason, decision.cause));
     } else if (config_.restore_from.empty()) {
-      return Finish(data_.Create(std::nullopt));
+      return Found();
     } else {
       const absl::Status restored = RestoreFirstState(config_, RevisionLeftInArchives(found, survey), &gone_back_);
       if (restored.ok()) return absl::OkStatus();

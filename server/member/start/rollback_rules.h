@@ -11,6 +11,8 @@ namespace keel::server {
 // `first_proposal`, and has had its effects. Two members would otherwise replace each other's rollback for ever.
 inline bool IsRollbackDone(const joining::OwedRollback& owed, const std::optional<joining::Rollback>& first_proposal,
                            const joining::Rollback& last) {
+  // The member that has proposed it may not have known the used revision.
+  if (owed.advances_revision() && last.revision() < owed.used_revision()) return false;
   if (last.index() != 0 && (owed.id() == 0 || owed.id() == last.id())) return true;
   return first_proposal.has_value() && last.index() > first_proposal->index() &&
          last.revision() >= first_proposal->revision() && (!last.is_unasked() || first_proposal->is_unasked());

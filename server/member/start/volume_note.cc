@@ -17,11 +17,11 @@
 #include "server/member/joining/restore_source.h"
 #include "server/member/member_ports.h"
 #include "server/member/start/cache_folder.h"
+#include "server/member/start/other_paths.h"
 
 namespace keel::server {
 namespace {
 
-constexpr char kVolumeNoteExtension[] = ".volume";
 constexpr std::array<const char*, 3> kVolumeParts = {"", "/log", "/state"};
 
 absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
@@ -30,8 +30,9 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
        << note.applied_index << " " << note.applied_term << " " << note.was_forced << " " << note.started_at << " "
        << note.restored_revision << " " << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " "
        << note.flags_id << " " << note.consent << " " << note.backup_id << " " << note.rollback_revision << " "
-       << note.was_exchanged << " " << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls)
-       << " " << std::quoted(note.ports) << "\n";
+       << note.was_exchanged << " " << note.has_writes << " " << note.predecessor_id << " "
+       << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls) << " "
+       << std::quoted(note.ports) << " " << std::quoted(note.real_dir) << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -56,6 +57,7 @@ void DescribeProgress(const storage::StateStore& store, VolumeNote* note) {
   const joining::Layout layout = LayoutOf(store);
   note->rollback_revision = layout.rollback().revision();
   if (layout.has_rollback()) note->restored_revision = store.current_revision().value();
+  note->has_writes = store.current_revision().value() > 1;
   note->members.clear();
   note->peer_urls.clear();
   for (const storage::MemberRecord& member : store.members()) {
@@ -69,21 +71,6 @@ void DescribeProgress(const storage::StateStore& store, VolumeNote* note) {
 // A further volume on the way shortens the path within it, and lengthens that of the mount point.
 bool LacksMount(const VolumePlace& noted, const VolumePlace& now) {
   return noted.mounts > 0 && (!noted.within.ends_with(now.within) || now.point_size < noted.point_size);
-}
-
-std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
-  VolumeNote note{.path = path};
-  std::istringstream text(ReadSmallFile(note.path).value_or(""));
-  text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
-      note.applied_term >> note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >>
-      note.was_emptied >> note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >>
-      note.rollback_revision >> note.was_exchanged >> std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >>
-      std::quoted(note.ports);
-  for (VolumePlace& place : note.places)
-    text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
-  if (text.fail()) return std::nullopt;
-  for (std::string name; text >> std::quoted(name);) text >> note.members[name];
-  return note;
 }
 
 // Returns true if the directory has run on this host and was deleted, as when a script wipes a test cluster.
@@ -119,6 +106,22 @@ std::set<std::string> MembersThatMayHaveData(const VolumeNote& note) {
 }
 
 }  // namespace
+
+std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
+  VolumeNote note{.path = path};
+  std::istringstream text(ReadSmallFile(note.path).value_or(""));
+  text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
+      note.applied_term >> note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >>
+      note.was_emptied >> note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >>
+      note.rollback_revision >> note.was_exchanged >> note.has_writes >> note.predecessor_id >>
+      std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports) >>
+      std::quoted(note.real_dir);
+  for (VolumePlace& place : note.places)
+    text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
+  if (text.fail()) return std::nullopt;
+  for (std::string name; text >> std::quoted(name);) text >> note.members[name];
+  return note;
+}
 
 std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   return ReadVolumeNoteAt(CachePathOf(CacheNameOf(config) + kVolumeNoteExtension));
@@ -172,6 +175,7 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   note.flags_id = ComputeIds(config).cluster_id;
   note.consent = ConsentOf(config);
   note.backup_id = IdOfBackupFile(config.restore_from);
+  note.real_dir = RealDir(config.data_dir);
   for (const Url& url : ListenUrlsOf(config)) absl::StrAppend(&note.ports, url.port, " ");
   const std::optional<VolumeNote> former = ReadVolumeNote(config);
   note.has_served = former.has_value() && former->directory_id == note.directory_id && former->has_served;
@@ -184,6 +188,7 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
     note.was_emptied = !MembersThatMayHaveData(*former).empty();
   if (former.has_value())
     note.replaced_id = former->directory_id == note.directory_id ? former->replaced_id : former->directory_id;
+  note.predecessor_id = FindPredecessor(config, identity);
   DescribeProgress(store, &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);
@@ -191,7 +196,10 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
     note.places[i] = *place;
   }
   // A tmpfs brings no data when it is mounted, so there is nothing to wait for.
-  if (!note.places[0].is_tmpfs) return SaveVolumeNote(config, note);
+  if (!note.places[0].is_tmpfs) {
+    SaveVolumeNote(config, note);
+    return NotePath(config);
+  }
   if (former.has_value()) ::unlink(former->path.c_str());
 }
 

@@ -3,7 +3,7 @@
 // A member notes outside its data directory on which volumes it has run, and how far. Without the note, a volume that
 // is not mounted would look like a first start or a lost log, and an old copy on another one like the member's data.
 //
-// The note is a text file in the CacheFolder(). Its first line has the numbers and the three texts of a VolumeNote,
+// The note is a text file in the CacheFolder(). Its first line has the numbers and the four texts of a VolumeNote,
 // the next three have a VolumePlace each, and the others a member.
 
 #include <array>
@@ -20,6 +20,8 @@
 
 namespace keel::server {
 
+inline constexpr char kVolumeNoteExtension[] = ".volume";
+
 struct VolumeNote {
   std::string path;
   uint64_t cluster_id = 0;
@@ -34,6 +36,8 @@ struct VolumeNote {
   bool has_served = false;            // The directory has applied an entry here, in any of its runs.
   bool was_emptied = false;           // The directory is still blank, and a former peer may have its cluster's data.
   bool was_exchanged = false;         // The running member has found other files in the place of its own.
+  bool has_writes = false;            // The revision has moved.
+  uint64_t predecessor_id = 0;        // The directory that had served last at these peer URLs when this one was new.
   uint64_t replaced_id = 0;           // The directory that has run here before this one, or zero.
   uint64_t flags_id = 0;              // The cluster id that follows from --initial-cluster.
   uint32_t consent = 0;               // A hash of --restore-from and --form-empty, or zero without them.
@@ -43,11 +47,13 @@ struct VolumeNote {
   std::string data_dir = {};          // It is absolute.
   std::string peer_urls = {};         // Those of the other members, with commas between them.
   std::string ports = {};             // The member has listened on these. They have spaces between them.
+  std::string real_dir = {};          // It is `data_dir` after following the links that the start has found.
   std::map<std::string, uint64_t> members = {};  // The directory ids of the other members, by name.
 };
 
 // Returns nullopt if the member has no note that can be read.
 std::optional<VolumeNote> ReadVolumeNote(const Config& config);
+std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path);
 // Returns the notes of all members that share this one's folder.
 std::vector<VolumeNote> ReadAllVolumeNotes();
 // These two write the note at a member's start, and keep it up to date. A failure stops nothing.

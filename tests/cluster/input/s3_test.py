@@ -13,7 +13,7 @@ from backups import (
     restore_flags,
     reveals_secret,
 )
-from harness import (
+from harness import (, remove_note
     KEELCTL,
     Case,
     Server,
@@ -110,6 +110,7 @@ class RealServer(S3Case):
         server.do("put", KEY, VALUE)
         archived(server)
         server.stop()
+        remove_note(server.name)
         server.set("--data-dir=copy")
         server.launch()
         eventually(lambda: "but the member has archived entry" in server.log())

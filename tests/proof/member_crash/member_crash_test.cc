@@ -316,6 +316,7 @@ TEST(MemberCrashTest, AfterEveryFileOperationOfItsLifeAMemberComesBackWhole) {
         const std::string root = absl::StrCat(scratch, "/", images);
         image.WriteTo(root);
         config.data_dir = absl::StrCat(root, "/data");
+        setenv("CACHE_DIRECTORY", root.c_str(), 1);  // The notes of the whole life would make it an older copy.
         const absl::StatusOr<int64_t> revision = Examine(config, life);
         std::filesystem::remove_all(root);
         ASSERT_TRUE(revision.ok()) << revision.status();

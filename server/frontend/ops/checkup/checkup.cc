@@ -149,9 +149,9 @@ class Examination {
       if (!WhyWaiting(member).empty()) {
         if (set_aside > 0) {
           Say(Severity::kWarning, "damage",
-              absl::StrCat(Named(member), " keeps ", HumanSize(set_aside), " set aside, which no advice weighs"),
-              "if an older copy was unpacked over its directory, state/damaged-* holds later writes; read them before "
-              "you accept a loss (docs/outage.md, \"Older copies\")");
+              absl::StrCat(Named(member), " keeps ", HumanSize(set_aside), " set aside"),
+              "if an older copy was unpacked over its directory, state/damaged-* holds later writes; the advice "
+              "weighs them only until the member has run again (docs/outage.md, \"Older copies\")");
         }
         if (page.Sum("keel_member_damaged") == 0) return;
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged, missing or unreadable data"),

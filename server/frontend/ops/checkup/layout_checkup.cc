@@ -236,10 +236,11 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
   for (const MemberFacts& member : facts.members) {
     const std::string reason = InfoOf(member, "keel_gone_back_info")["reason"];
     if (reason.empty()) continue;
-    findings.push_back({Severity::kWarning, "gone back", reason,
-                        "if you did not mean that, stop the clients, and restore the later writes from the archive "
-                        "(`keelctl restore --history`), the latest directories or a state/damaged-* "
-                        "(docs/outage.md); otherwise this finding ends an hour after the start"});
+    findings.push_back(
+        {Severity::kWarning, "gone back", reason,
+         "if you did not mean that, stop the clients, and start the members on their latest directories, or "
+         "restore the later writes from the archive (`keelctl restore --history`) or a state/damaged-* "
+         "(docs/outage.md); otherwise this finding ends an hour after the start"});
     break;
   }
   for (const MemberFacts& member : facts.members) {

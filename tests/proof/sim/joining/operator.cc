@@ -25,7 +25,6 @@ std::optional<server::WayOut> Operator::AskDoctor() const {
   for (const Host& host : site_.hosts) {
     if (host.applicant == nullptr || host.applicant->waits_for().find("has left a cluster") == std::string::npos)
       continue;
-    // This advice leaves it to the operator to find the newest folder.
     const Host& newest = *std::ranges::max_element(
         site_.hosts, {}, [](const Host& each) { return server::LogEnd(each.record.former_data()); });
     return server::WayOut{

@@ -28,5 +28,14 @@ TEST(RollbackRulesTest, AnotherMembersRollbackCountsOnlyIfItIsLaterAndDoesAsMuch
   EXPECT_FALSE(IsRollbackDone(owed, proposed, RollbackOf(2, 12, 1001, /*is_unasked=*/true)));
 }
 
+TEST(RollbackRulesTest, AnotherMembersRollbackMustPassTheUsedRevision) {
+  joining::OwedRollback owed;
+  owed.set_used_revision(1000);
+  EXPECT_TRUE(IsRollbackDone(owed, std::nullopt, RollbackOf(0, 10, 999)));
+  owed.set_advances_revision(true);
+  EXPECT_FALSE(IsRollbackDone(owed, std::nullopt, RollbackOf(0, 10, 999)));
+  EXPECT_TRUE(IsRollbackDone(owed, std::nullopt, RollbackOf(0, 10, 1001)));
+}
+
 }  // namespace
 }  // namespace keel::server

@@ -1,0 +1,139 @@
+#include "server/member/start/other_paths.h"
+
+#include <sys/stat.h>
+#include <algorithm>
+#include <filesystem>
+#include <functional>
+#include <string_view>
+#include <vector>
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "absl/time/time.h"
+#include "base/small_file.h"
+#include "server/member/start/cache_folder.h"
+#include "server/member/start/mount_table.h"
+
+namespace keel::server {
+namespace {
+
+constexpr size_t kPathsPerPlaceMax = 8;
+
+// Scripts start each run in a new temporary folder, and often leave the last one behind.
+bool AreOfSeparateRuns(const std::string& dir, const std::string& other) {
+  const std::string_view shared(dir.begin(), std::ranges::mismatch(dir, other).in1);
+  const std::string parent(shared.substr(0, shared.rfind('/') + 1));
+  std::error_code ignored;
+  return parent == "/tmp/" || parent == "/var/tmp/" ||
+         parent == AbsoluteDir(std::filesystem::temp_directory_path(ignored));
+}
+
+std::string PathListOf(const Config& config) {
+  return CacheNameOf(absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ",")) + ".paths";
+}
+
+std::vector<std::string> ReadPathList(const Config& config) {
+  return absl::StrSplit(ReadSmallFile(CachePathOf(PathListOf(config))).value_or(""), '\n', absl::SkipEmpty());
+}
+
+// Returns the member's own note, and those of other data directories that have run at its peer URLs, newest first.
+std::vector<VolumeNote> NotesOfPlace(const Config& config) {
+  const std::string own = CacheNameOf(config);
+  std::vector<std::string> names = ReadPathList(config);
+  if (std::ranges::count(names, own) == 0) names.push_back(own);
+  std::vector<VolumeNote> notes;
+  for (const std::string& name : names) {
+    std::optional<VolumeNote> note = ReadVolumeNoteAt(CachePathOf(name + kVolumeNoteExtension));
+    if (note.has_value() && (name == own || !AreOfSeparateRuns(AbsoluteDir(config.data_dir), note->data_dir)))
+      notes.push_back(*std::move(note));
+  }
+  std::ranges::stable_sort(notes, std::greater(), &VolumeNote::started_at);
+  return notes;
+}
+
+bool IsStillElsewhere(const VolumeNote& note, const Config& config) {
+  const auto identity = storage::DataDir::ReadIdentity(note.real_dir).value_or(std::nullopt);
+  std::error_code ignored;
+  return identity.has_value() && identity->directory_id == note.directory_id &&
+         !std::filesystem::equivalent(note.real_dir, config.data_dir, ignored);
+}
+
+// Returns true if the note is of this directory, of a copy of it, or of a restore that has taken its place.
+bool GoesOnFrom(const VolumeNote& note, uint64_t directory_id) {
+  return note.directory_id == directory_id || (note.predecessor_id == directory_id && note.restored_revision != 0);
+}
+
+// Returns true if the directory has been restored, and has never been started, but `note` has started since.
+bool HasOutlivedRestore(const VolumeNote& note, const Config& config) {
+  const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);
+  struct stat file {};
+  return identity.has_value() && identity->starts == 0 &&
+         ::stat(absl::StrCat(config.data_dir, "/", storage::kIdentityName).c_str(), &file) == 0 &&
+         absl::FromUnixMicros(note.started_at) > absl::TimeFromTimespec(file.st_mtim);
+}
+
+}  // namespace
+
+void NotePath(const Config& config) {
+  std::vector<std::string> names = ReadPathList(config);
+  const std::string own = CacheNameOf(config);
+  if (!names.empty() && names.front() == own) return;
+  std::erase(names, own);
+  names.insert(names.begin(), own);
+  names.resize(std::min(names.size(), kPathsPerPlaceMax));
+  WriteCacheFile(PathListOf(config), absl::StrJoin(names, "\n")).IgnoreError();  // The note has logged any failure.
+}
+
+uint64_t FindPredecessor(const Config& config, const storage::MemberIdentity& identity) {
+  for (const VolumeNote& note : NotesOfPlace(config)) {
+    if (note.directory_id == identity.directory_id) return note.predecessor_id;
+    if (identity.starts <= 1 && note.has_served) return note.directory_id;
+  }
+  return 0;
+}
+
+std::optional<VolumeNote> ReadLastNoteOf(const Config& config, uint64_t directory_id) {
+  std::optional<VolumeNote> own = ReadVolumeNote(config);
+  for (const VolumeNote& note : NotesOfPlace(config)) {
+    if (own.has_value() && note.path == own->path) break;
+    // The directory that a restore had replaced may have gone on after all, with higher revisions.
+    const bool has_returned = own.has_value() && own->directory_id == directory_id && note.restored_revision != 0 &&
+                              GoesOnFrom(*own, note.directory_id);
+    if (note.has_served && (GoesOnFrom(note, directory_id) || has_returned)) return note;
+  }
+  return own;
+}
+
+std::optional<std::string> FindLaterPath(const Config& config, const FoundOnVolumes& found) {
+  const std::optional<VolumeNote> note = ReadLastNoteOf(config, found.own.directory_id());
+  if (!note.has_value() || !IsStillElsewhere(*note, config)) return std::nullopt;
+  // A link may have been pointed at a new directory.
+  if (note->data_dir == AbsoluteDir(config.data_dir) && !GoesOnFrom(*note, found.own.directory_id()))
+    return std::nullopt;
+  const bool lacks_entries = found.own.log() == joining::Standing::SOUND && found.log_end < note->applied_index;
+  if (note->directory_id == found.own.directory_id() && found.starts >= note->starts && !lacks_entries)
+    return std::nullopt;
+  return absl::StrCat("this member has since run on ", note->real_dir, ", which has writes that ", config.data_dir,
+                      " lacks; correct --data-dir, or move that directory away to go on with this one's writes alone");
+}
+
+std::string FindPassedOverPath(const Config& config, uint64_t directory_id) {
+  if (directory_id == 0 && (MayFormEmpty(config) || !config.restore_from.empty())) return "";
+  for (const VolumeNote& note : NotesOfPlace(config)) {
+    if (!note.has_served) continue;
+    // What has run before this path was passed over at an earlier start.
+    if (note.real_dir == RealDir(config.data_dir)) break;
+    const bool is_related =
+        directory_id == 0 || note.predecessor_id == directory_id || HasOutlivedRestore(note, config);
+    if (is_related && note.has_writes && IsStillElsewhere(note, config)) return note.real_dir;
+  }
+  return "";
+}
+
+int64_t HighestNotedRevision(const Config& config) {
+  int64_t revision = 0;
+  for (const VolumeNote& note : NotesOfPlace(config)) revision = std::max(revision, note.restored_revision);
+  return revision;
+}
+
+}  // namespace keel::server

@@ -1,0 +1,35 @@
+#pragma once
+
+// A note (volume_note.h) belongs to one path, so a wrong --data-dir has none, or an old one. These functions look at
+// the notes of the other paths that have run at the member's peer URLs. A file in the CacheFolder() names the last
+// eight.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include "server/member/config.h"
+#include "server/member/start/volume_note.h"
+#include "storage/data_dir.h"
+
+namespace keel::server {
+
+// Adds the member's note to that file. A failure stops nothing.
+void NotePath(const Config& config);
+
+// Returns the value of VolumeNote::predecessor_id for this start.
+uint64_t FindPredecessor(const Config& config, const storage::MemberIdentity& identity);
+
+// Returns the member's own note, or a later one of a copy of the directory, or of a restore that has taken its place.
+std::optional<VolumeNote> ReadLastNoteOf(const Config& config, uint64_t directory_id);
+
+// Returns advice for the operator if such a copy or restore has gone on from the found directory, and is still there.
+std::optional<std::string> FindLaterPath(const Config& config, const FoundOnVolumes& found);
+
+// Returns the path of a directory with writes that has served since this one, and is still there, or an empty string.
+// That directory may be of an unrelated cluster. `directory_id` is zero for an empty directory.
+std::string FindPassedOverPath(const Config& config, uint64_t directory_id);
+
+// Returns the highest revision that has been served at the member's peer URLs after a rollback, or zero.
+int64_t HighestNotedRevision(const Config& config);
+
+}  // namespace keel::server
