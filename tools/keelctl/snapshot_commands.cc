@@ -194,7 +194,9 @@ Outcome RunRestore(Context& context, const RestoreFlags& flags,
   // An import that keeps the revisions is a planned move, which clients are meant to outlive.
   options.keeps_leases |= restore == server::RestoreEtcdSnapshot && !options.advances_revision && options.bump_revision == 0;
   // The replay would log old alarms and membership changes as if they happened now.
-  if (!options.with_logs.empty() && !context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
+  std::error_code ignored;
+  const bool replays = !options.with_logs.empty() || std::filesystem::is_directory(options.file, ignored);
+  if (replays && !context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
   absl::StatusOr<server::Restored> restored;
   {
     ProgressBar bar(context.err.raw(), "restoring");
@@ -253,7 +255,8 @@ Outcome RunFileStatus(Context& context, const std::string& file, const std::vect
 }
 
 void AddRestoreFlags(CLI::App* command, RestoreFlags* flags) {
-  command->add_option("file", flags->file, kBackupHelp)->required();
+  const char* const directory = command->get_name() == "restore" ? "; or a stopped member's directory" : "";
+  command->add_option("file", flags->file, absl::StrCat(kBackupHelp, directory))->required();
   flags->cluster.AddTo(command);
   AddIdentityFlag(command, &flags->identity_files);
   command->add_flag("--skip-hash-check", flags->skip_hash_check,

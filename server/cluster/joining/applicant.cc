@@ -169,9 +169,18 @@ void Applicant::PlanJoin(const Survey& survey, absl::Time now) {
 // REQUIRES: all who answered are empty.
 std::string Applicant::WhyNotForm(const Survey& survey) const {
   if (record_.has_left()) {
-    return "this member has left a cluster, and founds no other; start that cluster's members. If they are gone for "
-           "good, its folder former-* may be the last copy of the data: save a snapshot from a --drill of it, move the "
-           "data directories away, and restore the newest (docs/outage.md, step 4)";
+    std::string holder = options_.name;
+    joining::Recovery end = record_.former_data();
+    for (const joining::Standing& other : survey.answers) {
+      if (std::pair(LogEnd(other.former_data()), other.name()) <= std::pair(LogEnd(end), holder)) continue;
+      holder = other.name();
+      end = other.former_data();
+    }
+    return absl::StrCat(
+        "this member has left a cluster, and founds no other; start that cluster's members. If they are gone for good, "
+        "move the data directories away, and give `keelctl snapshot restore` the newest folder former-* of ",
+        holder, ", or a later backup (docs/outage.md, step 4). Of the members that answer it has most, up to entry ",
+        end.last_index());
   }
   if (options_.expects_cluster) {
     return "no member with data answers, and --initial-cluster-state=existing forbids a new cluster; mount the "

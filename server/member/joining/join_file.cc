@@ -99,4 +99,13 @@ int CountFormerData(const std::string& data_dir) {
                     : 0;
 }
 
+std::string PathOfMemberFile(const std::string& dir, std::string_view name) {
+  const std::filesystem::path folder = std::filesystem::absolute(dir + "/").parent_path();
+  std::error_code ignored;
+  // A log or a state with a volume of its own has been set aside on that volume.
+  const bool is_elsewhere = folder.filename().string().starts_with(storage::kFormerDataPrefix) &&
+                            !exists(folder / name, ignored) && (name == "log" || name == "state");
+  return is_elsewhere ? folder.parent_path() / name / folder.filename() : std::filesystem::path(dir) / name;
+}
+
 }  // namespace keel::server

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include "absl/status/status.h"
 #include "absl/synchronization/mutex.h"
@@ -38,5 +39,8 @@ class JoinFile {
 
 // Returns how many former members' data the directory holds.
 int CountFormerData(const std::string& data_dir);
+
+// Returns the path of a member's file or folder in `dir`, which is a data directory or a folder former-*.
+std::string PathOfMemberFile(const std::string& dir, std::string_view name);
 
 }  // namespace keel::server

@@ -35,7 +35,7 @@ absl::Status CheckSegments(const FormerLog& log, const storage::Keyring& keys) {
 // A backup that knows the log's member needs none of the small files, so their damage is no error here.
 absl::StatusOr<FormerLog> FindFormerLog(const std::string& path, const storage::Keyring& keys) {
   std::error_code ignored;
-  const std::string inner = path + "/log";
+  const std::string inner = PathOfMemberFile(path, "log");
   FormerLog log{.given = path, .dir = std::filesystem::is_directory(inner, ignored) ? inner : path};
   if (log.dir != inner && std::filesystem::is_symlink(inner, ignored)) {
     return UnusableLog(log,

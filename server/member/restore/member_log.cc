@@ -11,6 +11,7 @@
 #include "server/cluster/founding/founder.h"
 #include "server/cluster/healing/log_salvage.h"
 #include "server/cluster/membership/ids.h"
+#include "server/cluster/peer/ancestry.h"
 #include "server/member/restore/former_log.h"
 #include "server/member/restore/replay.h"
 #include "server/member/start/hash_file.h"
@@ -85,6 +86,7 @@ absl::StatusOr<bool> RepeatRestore(const RestoreOptions& options, const FormerCl
 // Fails unless `store` is a backup of the logs' cluster, or can be made the state from which that was restored.
 absl::Status LeadUpTo(const RestoreOptions& options, const FormerCluster& logs,
                       const std::function<absl::Status()>& adjust, storage::StateStore* store) {
+  if (options.has_own_log) return absl::OkStatus();  // The state of a removed member no longer knows it.
   if (KnowsAny(logs, *store)) {
     if (!options.ends_early) return absl::OkStatus();
     return UnusableLog(logs.front(),
@@ -165,6 +167,22 @@ absl::StatusOr<std::string> WhyLogMayHaveMore(const RestoreOptions& options, con
   return log.damage.ok() || !may_be_last ? "" : absl::StrCat("later entries may be lost: ", log.damage.message());
 }
 
+// Only a majority of the logs is sure to have every write. A tail that never committed is the mark of a former leader.
+absl::StatusOr<std::string> WhyTailMayBeReplaced(const RestoreOptions& options, const FormerCluster& logs,
+                                                 const storage::LogRun& best, size_t voters) {
+  if (2 * logs.size() > voters) return "";
+  raft::Index commit = best.before;
+  for (const FormerLog& log : logs) {
+    const storage::KeyScope key_scope(log.dir, options.keys);
+    KEEL_ASSIGN_OR_RETURN(const storage::RecoveredLog read, storage::RecoverLog(storage::Disk::Real(), log.dir));
+    commit = std::max({commit, read.facts.hard_state.commit, EndOf(log.ancestry).index});
+  }
+  if (commit >= best.last()) return "";
+  return absl::StrCat("the entries after ", commit.value(),
+                      " are not known to be committed, so a later leader may have replaced them, and a later backup "
+                      "may have its writes");
+}
+
 // Compares the last hash that each member has noted within `log`. Returns false if there is none.
 absl::StatusOr<bool> ReplayAndCompare(const storage::LogRun& log, const FormerCluster& logs,
                                       const storage::Keyring& keys, storage::StateStore* store) {
@@ -223,10 +241,11 @@ absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& l
   const ReadLog& newest = *std::ranges::max_element(read, {}, RankOfLog);
   const storage::LogRun& best =
       std::ranges::max_element(read, {}, [](const auto& each) { return RankOfRun(each.salvage.log); })->salvage.log;
-  const bool is_in_backup =
-      newest.runs.empty() && std::ranges::any_of(logs, [&](const FormerLog& log) {
-        return std::ranges::count(ReadHashFile(log.dir, options.keys), applied, &NotedHash::entry) > 0;
-      });
+  const auto has_hash = [&](const FormerLog& log) {
+    return std::ranges::count(ReadHashFile(log.dir, options.keys), applied, &NotedHash::entry) > 0;
+  };
+  const bool has_own_log = options.has_own_log && logs.front().given == options.with_logs.front();
+  const bool is_in_backup = newest.runs.empty() && (has_own_log || std::ranges::any_of(logs, has_hash));
   if (best.entries.empty() && !is_in_backup) return WhyLogAddsNothing(newest, applied);
   restored->last_log_index = best.last().value();
   for (const ReadLog& each : read) {
@@ -236,7 +255,11 @@ absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& l
   // All sides of a cluster share the state with which it has begun, in which no member has started yet.
   const bool is_origin = std::ranges::all_of(store->members(), [](const auto& each) { return each.name.empty(); });
   KEEL_ASSIGN_OR_RETURN(const bool is_compared, ReplayAndCompare(best, logs, options.keys, store));
-  if (is_compared || is_origin) return absl::OkStatus();
+  if (restored->log_warning.empty()) {
+    KEEL_ASSIGN_OR_RETURN(restored->log_warning,
+                          WhyTailMayBeReplaced(options, logs, best, store->membership().voters.size()));
+  }
+  if (is_compared || is_origin || (has_own_log && logs.size() == 1)) return absl::OkStatus();
   restored->is_log_unchecked = true;
   if (options.trusts_logs) return absl::OkStatus();
   return UnusableLog(

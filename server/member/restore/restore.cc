@@ -19,6 +19,7 @@
 #include "server/member/bootstrap.h"
 #include "server/member/joining/join_file.h"
 #include "server/member/restore/backup_input.h"
+#include "server/member/restore/member_directory.h"
 #include "server/member/restore/member_log.h"
 #include "server/member/restore/unfinished_migration.h"
 #include "storage/data_dir.h"
@@ -344,6 +345,8 @@ absl::StatusOr<Restored> RestoreState(const RestoreOptions& options, const Unpac
 
 absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options) {
   KEEL_RETURN_IF_ERROR(CheckTarget(options.data_dir));
+  if (std::error_code ignored; options.identity_files.empty() && fs::is_directory(options.file, ignored))
+    return RestoreMemberDirectory(options);
   if (SourceOf(options).is_streamed()) {
     return Restore(options, [&](const std::string& dir) { return UnpackStreamed(options, dir); });
   }

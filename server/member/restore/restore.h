@@ -39,6 +39,7 @@ struct RestoreOptions {
   bool keeps_leases = false;  // Clients may go on renewing, and new locks do not wait.
   bool ends_migration = false;  // A state from before the cut-over of a migration serves clients.
   std::vector<std::string> with_logs = {};  // The logs in these directories go on from the backup (member_log.h).
+  bool has_own_log = false;                 // The first of them is that of the member whose state is restored.
   bool trusts_logs = false;                 // Those logs need no hash that proves it.
   bool ends_early = false;                  // The state is that of a moment before the end of an archive.
   std::string wal_dir = {};                 // The log is linked to it. It must not exist, or be empty.
@@ -55,6 +56,7 @@ struct Restored {
   bool has_ended_migration = false;
   uint64_t last_log_index = 0;  // The last entry that was taken from `with_logs`, or zero.
   std::string log_warning = {};  // It says why those logs may have had later entries.
+  std::string later_state = {};  // This folder beside the restored state has applied more entries.
   bool is_log_unchecked = false;  // The restore has relied on `trusts_logs`.
 };
 

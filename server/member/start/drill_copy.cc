@@ -61,14 +61,8 @@ absl::Status AddDrillFiles(const std::filesystem::path& from, const std::filesys
 absl::StatusOr<std::vector<DrillFile>> ListDrillFiles(const std::filesystem::path& source) {
   std::vector<DrillFile> files;
   KEEL_RETURN_IF_ERROR(AddDrillFiles(source / kJoinFileName, kJoinFileName, 1, &files));
-  const bool is_former = source.filename().string().starts_with(storage::kFormerDataPrefix);
-  for (const auto& name : storage::kMemberFileNames) {
-    std::error_code ignored;
-    // A log or a state with a volume of its own has been set aside on that volume.
-    const bool is_elsewhere = is_former && !exists(source / name, ignored) && (name == "log" || name == "state");
-    KEEL_RETURN_IF_ERROR(
-        AddDrillFiles(is_elsewhere ? source.parent_path() / name / source.filename() : source / name, name, 1, &files));
-  }
+  for (const auto& name : storage::kMemberFileNames)
+    KEEL_RETURN_IF_ERROR(AddDrillFiles(PathOfMemberFile(source, name), name, 1, &files));
   return files;
 }
 

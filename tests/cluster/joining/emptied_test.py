@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import tempfile
 
 from harness import KEELCTL, b64, introduce, run
 from members import lose
@@ -162,6 +163,42 @@ class ArchivesTest(OutageCase):
         shutil.rmtree(f"{a.name}.restored")
         restore(a, "restore", "--from=archive", f"--history={first}", log="")
         self.assertGreater(int(self.launch(a)[0].call("kv/put", key=b64("later"))["header"]["revision"]), ahead + 3)
+
+    def test_a_restore_passes_the_revisions_that_the_note_of_any_member_shows(self):
+        members = self.launch(*self.static(3))
+        members[0].do("snapshot", "save", "backup")
+        ahead = 10**14
+        for flags in (f"--bump-revision={ahead}", "--mark-compacted"), ():
+            for member in members:
+                member.stop()
+                shutil.rmtree(member.settings["data-dir"])
+                restore(member, "snapshot", "restore", "backup", *flags, log="")
+            if not flags:  # The two that are a majority have been moved to new hosts.
+                for member in members[:2]:
+                    member.launch(env={"CACHE_DIRECTORY": os.path.abspath("new host")})
+                self.ready(*members[:2])
+            late = self.launch(*(members if flags else members[2:]))[-1]
+            self.wait(lambda late=late: int(late.call("kv/put", key=b64("later")).get("header", {}).get("revision", 0)) > ahead)
+        self.assertGreater(int(late.call("kv/put", key=b64("later"))["header"]["revision"]), ahead + 1000)
+
+    def test_doctor_names_the_data_that_a_wrong_path_on_all_members_passes_over(self):
+        for members in self.static(3), self.members(3, *QUICK):
+            self.put(self.launch(*members)[0])
+            self.assertTrue(all(map(self.has, members)))
+            elsewhere = self.enterContext(tempfile.TemporaryDirectory())
+            for path, passed_over in ("{name}.typo", "{name}"), ("{name}", "{name}.typo"), (elsewhere + "/{name}", None):
+                for member in members:
+                    member.stop()
+                for member in members:
+                    member.set(f"--data-dir={path}")
+                self.put(self.launch(*members)[0])
+                self.assertTrue(all(map(self.has, members)))
+                for member in members:
+                    named = re.findall(r'"other-data-dir":"(.*?)/"', member.log()[member.log_start:])
+                    self.assertEqual(named, [os.path.abspath(member.fill(passed_over))] if passed_over else [])
+                if passed_over:
+                    self.advice("gone back .*another data directory has served at the address", *members)
+            kill(*members)
 
     def test_doctor_says_that_the_same_backup_has_been_restored_again(self):
         (a,) = self.launch(*self.members(1, size=1))

@@ -9,6 +9,7 @@ from harness import KEELCTL, b64, leader_first, run
 from members import lose
 from outage_test import QUICK, OutageCase, kill
 from uneven_restore_test import restore
+from with_log_test import restore as restore_offline
 
 
 class FormerLeaderTest(OutageCase):
@@ -80,6 +81,11 @@ class FormerLeaderTest(OutageCase):
         self.advice("the quorum is lost", a)
         restore(b, "backup")
         self.advice(f"restore them like {b.name}", a)
+
+    def test_a_restore_with_its_log_warns_of_the_entries_that_never_committed(self):
+        a, _, _ = self.strand()
+        kill(a)
+        self.assertIn("are not known to be committed", restore_offline(a, "restore", log=a.name))
 
     def test_a_log_that_is_damaged_where_the_later_term_begins_outranks_it(self):
         a, b, c = self.depose()

@@ -7,6 +7,7 @@ import shutil
 from harness import KEELCTL, Server, introduce, must
 from members import listed, lose
 from outage_test import QUICK, OutageCase, kill
+from with_log_test import restore
 
 
 def add(cluster, newcomer):
@@ -30,11 +31,48 @@ class FormerMembersTest(OutageCase):
         (former,) = self.wait(lambda: "set the former member's data aside" in b.log() and glob.glob(f"{b.name}/former-*"))
         lose(a)
         c.launch()
-        self.advice("--drill of the newest folder former-. of n10.*unusable, restart n11 with --recover=", *members)
+        self.advice("restore` with the newest folder former-. of n10.*unusable, restart n11 with --recover=", *members)
         shutil.move(former, "former")
         self.advice("impossible, restart n11 with --recover=", *members)
         (drill,) = self.launch(Server(self, "--drill", "--data-dir=former"))
         self.assertTrue(self.has(drill))
+
+    def test_the_advice_names_the_furthest_data_if_all_that_answer_have_left(self):
+        a, b, c = self.launch(*self.members(3, *QUICK))
+        kill(c)
+        self.put(a)
+        a.do("cluster", "resize", "1")
+        self.wait(lambda: "set the former member's data aside" in b.log())
+        self.wait(lambda: "n11" not in listed(a))
+        c.set("--stabilization-time=1h")  # It would otherwise return as an observer.
+        c.launch()
+        self.wait(lambda: "set the former member's data aside" in c.log())
+        lose(a)
+        self.advice("the newest folder former-. of n10", c)
+
+    def test_the_data_of_a_removed_member_leads_up_to_the_log_of_the_last_one(self):
+        must("openssl", "rand", "-out", "key", "32")
+        a, b, c = members = self.launch(*self.members(3, *QUICK, "--encryption-key-file=key", "--wal-dir={name}.wal"))
+        self.put(b, "early")
+        lose(a)
+        shutil.rmtree(f"{a.name}.wal")
+        self.launch(a)  # Its log now begins after a snapshot.
+        self.wait(lambda: a.probe("/readyz/non_learner") == 200)
+        a.do("cluster", "resize", "1")
+        self.wait(lambda: all("set the former member's data aside" in each.log() for each in (b, c)))
+        self.put(a)
+        a.stop()
+        shutil.rmtree(f"{a.name}/state")
+        a.launch()
+        name = self.advice(r"takes the newest folder former-. of (\w+) as such a backup", *members)[1]
+        kill(*members)
+        (former,) = glob.glob(f"{(b if name == 'n10' else c).name}/former-*")
+        self.assertIn("--encryption-key-file", restore(*self.static(1), "snapshot", "restore", former, log=""))
+        words = "snapshot", "restore", former, "--encryption-key-file=key"
+        self.assertIn("restored 1 keys", restore(*self.static(1), *words, log=""))
+        (new,) = self.static(1, "--encryption-key-file=key")
+        self.assertIn("restored 2 keys", restore(new, *words, log=a.name))
+        self.assertTrue(self.has(*self.launch(new)))
 
     def test_a_retired_host_neither_takes_the_seat_of_its_successor_nor_hides_it_from_the_advice(self):
         a, b, retired, successor = self.members(4, *QUICK)
@@ -172,7 +210,7 @@ class FormerMembersTest(OutageCase):
         c.launch()
         self.advice("the quorum is lost", c)
         b.launch()
-        self.advice(f"--drill of the data directory of {b.name}", *members)
+        self.advice(f"restore` with the data directory of {b.name}", *members)
 
     def test_a_recovery_from_a_replaced_member_yields_to_the_cluster_that_was_only_cut_off(self):
         c, d, *others = self.replace_unseen(lose_others=False)

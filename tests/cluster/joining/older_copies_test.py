@@ -7,9 +7,10 @@ import pathlib
 import re
 import shutil
 
-from harness import KEELCTL, Server, b64, must, write
+from harness import KEELCTL, Server, b64, must, remove_note, write
 from members import listed, lose
 from outage_test import QUICK, OutageCase, kill, set_aside, spoil_log
+from with_log_test import restore
 
 
 def copy(*members):
@@ -26,8 +27,9 @@ def put_back(*members):
 
 
 def without_notes(*members):
-    """Points the members at their copies, which have no notes, as after the rollback of whole machines."""
+    """Points the members at their copies, and removes their notes, as after the rollback of whole machines."""
     for member in members:
+        remove_note(member.name)
         member.set(f"--data-dir={member.name}.copy")
     return members
 
@@ -67,6 +69,14 @@ class OlderCopiesTest(OutageCase):
                 (state / "gen-1").rename(state / "gen-2")
             shutil.rmtree(f"{a.name}/log")  # A later segment could bring the write back.
             must("tar", "xf", "copy.tar")
+            if not is_new_generation:
+                self.assertIn("start the member once", restore(*self.static(1), "snapshot", "restore", a.name, *flags, log=""))
+            for _ in range(2):  # The finding outlasts a restart.
+                a.launch()
+                token = self.advice(r"(?s)keeps a later state.*newest folder state/damaged-.*(--recover=\S+)", a)[1]
+                a.stop()
+            self.assertIn(f"{state}/damaged-1 has a state with later writes", restore(*self.static(1), "snapshot", "restore", a.name, *flags, log=""))
+            a.set(token)
             self.assertFalse(self.has(*self.launch(a)))
             self.assertIn(f"{state}/damaged-1", a.log())
             a.stop()
@@ -76,15 +86,86 @@ class OlderCopiesTest(OutageCase):
             self.assertIn("leaves out the files named damaged-*", drill.log())
             os.rename(f"{a.name}/log", "away")
             a.launch()
-            self.advice("set aside, which no advice weighs", a)
+            self.advice("state/damaged-. holds later writes", a)
             a.stop()
             os.rename("away", f"{a.name}/log")
-            later = a.name + ".later"
-            must("sh", "-c", f"cp -aL {a.name} {later} && rm -r {later}/log {later}/state && cp -a {state}/damaged-1 {later}/state")
-            drill = Server(self, "--drill", f"--data-dir={later}", *flags)
-            self.refuses(drill, "--accept-data-loss=")
-            drill.set(re.search(r"--accept-data-loss=\S+", drill.log())[0])
-            self.assertTrue(self.has(*self.launch(drill)))
+            (new,) = self.static(1, *flags)
+            self.assertIn("restored 1 keys", restore(new, "snapshot", "restore", f"{state}/damaged-1", *flags, log=""))
+            self.assertTrue(self.has(*self.launch(new)))
+
+    def test_a_later_state_shows_members_without_notes_that_they_are_copies(self):
+        a, b, c = members = self.launch(*self.static(3))
+        for member in a, b:
+            member.stop()
+            must("tar", "cf", f"{member.name}.tar", member.name)
+            self.launch(member)
+        self.put_everywhere("kept", *members)
+        for member in members:
+            member.stop()
+        for member in a, b:
+            shutil.rmtree(f"{member.name}/log")
+            must("tar", "xf", f"{member.name}.tar")
+            remove_note(member.name)
+            member.launch()
+        self.advice(f"(?s)is an older copy.*keeps a later state.*bring back {c.name}", a, b)
+        self.assertNotIn("ready to serve", a.log()[a.log_start:])
+
+    def test_members_wait_on_the_path_from_before_a_move_or_a_restore(self):
+        def move(member):
+            shutil.copytree(member.name, member.name + ".restored")
+            member.set(f"--data-dir={member.name}.restored")
+
+        for go_on in move, lambda member: restore(member, "snapshot", "restore", "backup", log=""):
+            members = self.launch(*self.static(3))
+            self.put(members[0], "early")
+            members[0].do("snapshot", "save", "backup")
+            for member in members:
+                member.stop()
+            for member in members:
+                go_on(member)
+            self.put_everywhere("kept", *self.launch(*members))
+            reached = revision(members[0])
+            for member in members:
+                member.stop()
+            for member in members:
+                member.set(f"--data-dir={member.name}")
+                member.launch()
+                self.says(member, f"has since run on {os.path.abspath(member.name)}.restored/")
+            for member in members:
+                os.rename(f"{member.name}.restored", f"{member.name}.given-up")
+            self.assertFalse(any(map(self.has, members)))
+            self.assertGreater(revision(members[0]), reached)
+            for member in members:
+                member.stop()
+            os.rename(f"{members[0].name}.given-up", f"{members[0].name}.restored")
+            members[0].set("--data-dir={name}.restored")
+            members[0].launch()
+            self.says(members[0], f"has since run on {os.path.abspath(members[0].name)}/")
+            kill(members[0])
+
+    def test_a_later_directory_is_found_without_the_link_that_has_led_to_it(self):
+        (a,) = self.launch(*self.static(1))
+        a.stop()
+        shutil.copytree(a.name, "moved")
+        os.symlink("moved", "link")
+        a.set("--data-dir=link")
+        self.put(*self.launch(a))
+        a.stop()
+        os.remove("link")
+        a.set(f"--data-dir={a.name}")
+        a.launch()
+        self.says(a, f"moved/, which has writes that {a.name} lacks")
+
+    def test_doctor_warns_of_a_restore_that_the_former_directory_has_outlived(self):
+        (a,) = self.launch(*self.static(1))
+        self.put(a, "early")
+        a.stop()
+        restore(a, "snapshot", "restore", a.name, log="")
+        a.set(f"--data-dir={a.name}")
+        self.put(*self.launch(a))
+        a.stop()
+        a.set("--data-dir={name}.restored")
+        self.advice("gone back .*another data directory", *self.launch(a))
 
     def test_a_scrub_finds_an_older_state_that_was_written_over_the_running_one(self):
         a, _, _ = self.launch(*self.static(3))
@@ -610,13 +691,14 @@ class ArchiveBranchTest(OutageCase):
         for kept, lost in ("a", "x"), ("b", "y"):
             self.archive(kept, 1, *members)
             kill(*members)
-            for member in members:  # The notes of the original directories know nothing of these runs.
+            for member in members:
                 shutil.copytree(member.name, member.name + lost)
                 member.set(f"--data-dir={member.name}{lost}")
             self.launch(*members)
             self.archive(lost, 30, *members)
             kill(*members)
             for member in members:
+                remove_note(member.name + lost)
                 member.set(f"--data-dir={member.name}")
             self.go_back(*members)
         self.archive("c", 1, *members)

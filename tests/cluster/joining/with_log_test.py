@@ -8,9 +8,9 @@ import re
 import shutil
 import struct
 
-from harness import KEELCTL, b64, leader_first, must, run, write
+from harness import KEELCTL, b64, leader_first, must, remove_note, run, write
 from members import lose
-from outage_test import QUICK, OutageCase, kill, spoil_log
+from outage_test import QUICK, OutageCase, cut_tables, kill, spoil_log
 
 
 def lose_states(*members):
@@ -43,6 +43,26 @@ class WithLogTest(OutageCase):
         index = int(member.call("maintenance/status")["raftIndex"])
         file = pathlib.Path(member.settings["data-dir"], "log/HASHES")
         self.wait(lambda: file.exists() and any(each >= index for (each,) in struct.iter_unpack("<Q24x", file.read_bytes())))
+
+    def test_the_directory_of_a_stopped_member_stands_for_a_backup(self):
+        def restored(source):
+            return restore(*self.static(1), "snapshot", "restore", source, log="")
+
+        (a,) = self.launch(*self.static(1))
+        self.put(a, "flushed")
+        a.stop()
+        self.assertIn("restored 1 keys", restored(a.name))
+        self.put(*self.launch(a))
+        for source in a.name, f"{a.name}/state":
+            self.assertIn("a member runs on", restored(source))
+        kill(a)
+        files = sorted((file, file.stat().st_mtime_ns) for file in pathlib.Path(a.name).rglob("*"))
+        self.assertIn("restored 2 keys", restored(a.name))
+        self.assertRegex(restored(f"{a.name}/state/"), "(?s)lacks the last writes.*restored 1 keys")
+        self.assertEqual(sorted((file, file.stat().st_mtime_ns) for file in pathlib.Path(a.name).rglob("*")), files)
+        self.assertIn("without a member's state", restored(f"{a.name}/log"))
+        cut_tables(a)
+        self.assertIn(f"Error: the state of {a.name}: ", restored(a.name))
 
     def test_the_advice_names_all_damaged_logs_if_no_state_is_left(self):
         keys = "FIRST", "SECOND", "THIRD", "kept"
@@ -127,7 +147,7 @@ class WithLogTest(OutageCase):
             lose_states(*members)
             for member in members:
                 member.launch()
-            self.advice("impossible, restore a backup with --with-log and the data directory of .* also without a backup", *members)
+            self.advice("impossible, restore the newest backup with --with-log and the data directory of .* also without a backup", *members)
             self.assertIn("is in use", restore(a, "restore", log=a.name))
             kill(*members)
             if "join" in a.settings:
@@ -269,6 +289,7 @@ class WithLogTest(OutageCase):
         a.do("snapshot", "save", "backup")
         a.stop()
         self.assertIn("restored 2 keys", restore(*self.static(1), "snapshot", "restore", "backup", log=a.name))
+        remove_note(a.name)
         a.set("--data-dir=copy")
         self.launch(a)
         for number in range(5):
@@ -347,6 +368,34 @@ class WithLogTest(OutageCase):
         self.assertIn("abandoned", run(KEELCTL, "archive", "status", "archive").text)
         self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=archive", log=""))
 
+    def test_the_base_of_a_given_up_recovery_replaces_no_file_of_the_kept_side(self):
+        a, b, c = self.launch(*self.static(3, "--archive-dir=archive", "--archive-interval=100ms"))
+        self.archive_keys(a, [0])
+        self.wait(lambda: len(glob.glob("archive/*.base")) == 3)
+        kill(a, b, c)
+        a.set("--force-new-cluster", "--archive-base-interval=1s")
+        self.launch(a)
+        for number in range(20):
+            self.put(a, f"lost{number}")
+        bases = len(glob.glob("archive/*.base"))
+        self.wait(lambda: len(glob.glob("archive/*.base")) > bases + 1)
+        a.stop()
+        for member in b, c:
+            member.set("--archive-base-interval=1s", "--archive-retention=1s")
+        self.launch(b, c)
+        self.archive_keys(b, [1, 2])
+        shutil.copytree("archive", "pruned", ignore=shutil.ignore_patterns(".*", "*.partial"))
+        self.assertEqual(run(KEELCTL, "archive", "prune", "pruned", "--retention=1ms").returncode, 0)
+        self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=pruned", log=""))
+
+        # The kept side must not remove only the beginning of the other one, whose rest would then look like its future.
+        self.wait(lambda: b.ctl("member", "remove", a.name).returncode == 0)
+        seen = set(glob.glob("archive/*.base"))
+        enough = len(seen) + 8
+        self.wait(lambda: seen.update(glob.glob("archive/*.base")) or len(seen) >= enough)
+        kill(b, c)
+        self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=archive", log=""))
+
     def test_a_restore_does_not_choose_between_two_sides_that_write_at_once(self):
         a, b, c = self.launch(*self.static(3, "--archive-dir=archive", "--archive-interval=100ms"))
         self.archive_keys(a, [0])
@@ -354,6 +403,7 @@ class WithLogTest(OutageCase):
         elsewhere = f"http://127.0.0.1:{self.port()}"
         a.set("--force-new-cluster", f"--listen-peer-urls={elsewhere}", f"--initial-advertise-peer-urls={elsewhere}")
         del a.settings["initial-cluster"]
+        a.set("--archive-base-interval=1s")
         self.launch(a)
         self.archive_keys(a, ["recovered"])
         a.pause()  # The recovered member would otherwise find the other side, which would then stop.
@@ -368,6 +418,7 @@ class WithLogTest(OutageCase):
         self.wait(lambda: "contested" in run(KEELCTL, "archive", "status", "archive").text)
         a.stop()
         self.assertIn("contested", run(KEELCTL, "archive", "status", "archive").text)
+        self.assertIn("removed 0 files", run(KEELCTL, "archive", "prune", "archive", "--retention=1ms").text)
         refused = run(KEELCTL, "restore", "--from=archive", "--data-dir=refused")
         self.assertNotEqual(refused.returncode, 0)
         sides = [restore(*self.static(1), "restore", "--from=archive", f"--history={side}", log="")

@@ -73,6 +73,8 @@ void ReportRestored(Context& context, const server::RestoreOptions& options, con
   if (restored.last_log_index != 0) context.err << "replayed the log to entry " << restored.last_log_index << "\n";
   if (!restored.log_warning.empty())
     context.err << "Warning: " << restored.log_warning << "; add the logs of the other members, if there are any\n";
+  if (!restored.later_state.empty())
+    context.err << "Warning: " << restored.later_state << " has a state with later writes; restore that to keep them\n";
   if (restored.is_log_unchecked) context.err << "Warning: no hash has proved that the log goes on from the backup\n";
   context.err << "restored " << restored.keys << " keys and " << restored.leases << " leases at revision "
               << restored.revision << " into " << options.data_dir << ": member "
