@@ -134,9 +134,9 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
     if (!branches.has_value()) {
       KEEL_RETURN_IF_ERROR(CheckLastPieces(dir, history));
       KEEL_ASSIGN_OR_RETURN(branches, FindEndOfBranches(dir, *history));
-      pruned->is_contested = pruned->is_contested || branches->is_contested;
     }
-    if (!branches->Admits(&*base)) continue;
+    pruned->is_paused = !branches->Admits(&*base);
+    if (pruned->is_paused) continue;
     // Verifies this base before removing older files, because restores will depend on it.
     KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &*base));
     if (!base->is_usable()) {

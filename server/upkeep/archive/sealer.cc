@@ -422,9 +422,8 @@ void Sealer::JobEnded(const BaseWriter::Outcome& outcome) {
   if (!pruned.ok()) return;
   first_base_micros_ = absl::ToUnixMicros(pruned->first_base);
   if (pruned->files > 0) KEEL_LOG_INFO("removed expired files from the archive", {{"files", pruned->files}});
-  if (pruned->is_contested)
-    KEEL_LOG_WARN(
-        "keeping expired files, because two sides have written into the archive; see `keelctl archive status`");
+  if (pruned->is_paused)
+    KEEL_LOG_WARN("keeping expired files because of an abandoned or contested branch; see `keelctl archive status`");
   if (!pruned->has_base && !progress_.needs_base) {
     KEEL_LOG_WARN("the archive has lost this member's base snapshots; a new one is taken", {{"dir", options_.dir}});
     progress_.needs_base = true;

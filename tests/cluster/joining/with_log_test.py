@@ -393,6 +393,7 @@ class WithLogTest(OutageCase):
         seen = set(glob.glob("archive/*.base"))
         enough = len(seen) + 8
         self.wait(lambda: seen.update(glob.glob("archive/*.base")) or len(seen) >= enough)
+        self.wait(lambda: "keeping expired files" in b.log())
         kill(b, c)
         self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=archive", log=""))
 
