@@ -601,7 +601,6 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_has_yielded();
   record->clear_stopped_for();
   record->clear_stopped_at();
-  record->clear_later_state();
   *record->mutable_ancestry() = now.own.ancestry();
   CutAncestry(decision.drops_fork ? 0 : now.own.last_index(), record->mutable_ancestry());
   if (decision.step == Decision::Step::kRecover) return RememberRecovery(now, record);

@@ -197,7 +197,9 @@ const joining::Standing* BestLogForRestore(const Fellows& fellows, uint64_t held
   const auto rank = [&reach](const joining::Standing* each) { return std::pair(reach(each), ~each->log_start()); };
   const joining::Standing* best = nullptr;
   for (const joining::Standing* const each : fellows.all()) {
-    if (!HasLogForRestore(*each) || reach(each) <= held) continue;
+    // Under an unpacked copy nothing tells how far the entries behind the damage go.
+    const bool is_open_ended = each->resumes_after() != 0 && each->later_state_index() != 0;
+    if (!HasLogForRestore(*each) || (reach(each) <= held && !is_open_ended)) continue;
     // Only the headers of the archive have been read, so a log that reaches as far may stand in for a damaged file.
     if (reach(each) < fellows.BestArchivist().archived_index()) continue;
     // A later term may have replaced the entries that this log has in excess.
@@ -262,7 +264,7 @@ SetAsideData BestSetAsideData(const Fellows& fellows) {
   if (index <= std::max(data.index, best != nullptr ? fellows.LastValidIndex(*best) : 0) ||
       !BeatsOtherRestores(index, fellows))
     return data;
-  return {keeper.name(), index, " keeps a later state, which", "the newest folder state/damaged-*"};
+  return {keeper.name(), index, " keeps a later state, which", "the folder state/" + keeper.later_state_folder()};
 }
 
 // These restores lose less than the other steps, but need data that no member can check.
@@ -271,8 +273,9 @@ void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
   if (const auto archivist = std::ranges::find_if(archivists, &joining::Standing::archive_has_later_history);
       archivist != archivists.end()) {
     absl::StrAppend(&way->advice, "restore the --archive-dir of ", (*archivist)->name(), " ", kRestoreSection,
-                    ", which has later writes of another cluster or branch. Only if `keelctl archive status` shows "
-                    "that you do not want those, ");
+                    ", which has later writes of another cluster or branch. That loses the writes which those lack, as "
+                    "after the restore of an early backup. Only if `keelctl archive status` shows that you do not "
+                    "want that cluster or branch, ");
   }
   const SetAsideData aside = BestSetAsideData(fellows);
   const joining::Standing* const restored = fellows.RestoredBeyond(aside.index);

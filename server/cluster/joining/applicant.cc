@@ -176,10 +176,16 @@ std::string Applicant::WhyNotForm(const Survey& survey) const {
       holder = other.name();
       end = other.former_data();
     }
+    const bool has_archive =
+        options_.archives || std::ranges::any_of(survey.answers, &joining::Standing::archive_is_in_use);
     return absl::StrCat(
         "this member has left a cluster, and founds no other; start that cluster's members. If they are gone for good, "
-        "move the data directories away, and give `keelctl snapshot restore` the newest folder former-* of ",
-        holder, ", or a later backup (docs/outage.md, step 4). Of the members that answer it has most, up to entry ",
+        "move the data directories away, and ",
+        has_archive
+            ? absl::StrCat("restore the archive. Only if `keelctl restore` ends before entry ", end.last_index(), ", ")
+            : "",
+        "give `keelctl snapshot restore` the newest folder former-* of ", holder,
+        ", or a later backup (docs/outage.md, step 4). Of the members that answer it has most, up to entry ",
         end.last_index());
   }
   if (options_.expects_cluster) {

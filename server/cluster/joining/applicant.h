@@ -30,6 +30,7 @@ class Applicant {
     uint64_t seed = 0;
     bool expects_cluster = false;             // The process only joins, and lets no cluster form with it.
     bool restores = false;                    // The cluster is to form from a backup. That only changes waits_for().
+    bool archives = false;                    // The process has an archive. That only changes waits_for() too.
     std::set<std::string> former_peers = {};  // No cluster forms until these have answered that they are empty.
   };
   struct Round {

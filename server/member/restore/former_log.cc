@@ -56,7 +56,9 @@ absl::StatusOr<FormerLog> FindFormerLog(const std::string& path, const storage::
 absl::Status CheckMayGoTogether(const FormerLog& one, const FormerLog& other) {
   for (const FormerLog* const log : {&one, &other}) {
     if (!log->founding_id.has_value())
-      return UnusableLog(*log, "is no member's data directory; only those can be joined to another log");
+      return UnusableLog(*log,
+                         "is no member's data directory; only those can be joined to another log. If the source is a "
+                         "member's directory, name its folder state instead");
   }
   if (one.founding_id != other.founding_id || !MayHaveForked(one.ancestry, other.ancestry)) return absl::OkStatus();
   return UnusableLog(other, absl::StrCat("is of another side of a fork than ", one.given, "; leave one of them out"));

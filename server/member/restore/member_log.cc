@@ -264,10 +264,11 @@ absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& l
   if (options.trusts_logs) return absl::OkStatus();
   return UnusableLog(
       *newest.source,
-      absl::StrCat("has no hash of the entries from ", applied.index.value(), " to ", best.last().value(),
-                   ", so nothing proves that it goes on from this backup; add the log of another member. "
-                   "If both are of one cluster, and its members have not been started empty or on older copies, add "
-                   "--trust-log"));
+      absl::StrCat(
+          "has no hash of the entries from ", applied.index.value(), " to ", best.last().value(),
+          ", so nothing proves that it goes on from this backup; add the log of another member. "
+          "If both are of one cluster, and its members have not served after a start on empty or older data, add "
+          "--trust-log"));
 }
 
 }  // namespace

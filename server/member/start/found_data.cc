@@ -228,7 +228,10 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
         "--wal-dir has this member's log, but ", dir,
         " has no file MEMBER; mount it, or empty --wal-dir too, which gives its entries up. If no other member has "
         "them, restore with --with-log instead (docs/outage.md)");
-  if (!advice.has_value() && !is_empty && HeedsOtherPaths()) advice = FindLaterPath(config_, found);
+  if (!advice.has_value() && !is_empty && HeedsOtherPaths()) {
+    const std::optional<VolumeNote> last = ReadLastNoteOf(config_, own.directory_id());
+    if (last.has_value()) advice = FindLaterPath(config_, *last, found, HasMissedStart(*last));
+  }
   if (!advice.has_value()) return false;
   Close();
   TakeIdsOf(note, &own);
@@ -261,7 +264,7 @@ absl::Status FoundData::LookAtState() {
   const absl::StatusOr<std::optional<std::string>> current = storage::CurrentGeneration(dir.state_dir());
   absl::StatusOr<std::unique_ptr<storage::StateStore>> store =
       current.ok() && !current->has_value() ? absl::DataLossError(dir.state_dir() + "/CURRENT is missing")
-                                            : OpenBesideLaterStates(dir, join_file_.get());
+                                            : OpenBesideLaterStates(dir);
   if (absl::IsDataLoss(store.status()) || storage::IsDeviceError(store.status())) {
     found_.own.set_state(IsAbsence(store.status().message()) ? Standing::MISSING : Standing::DAMAGED);
     AddDamage(store.status().message());
@@ -375,8 +378,7 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   own.set_founding_id(founding.value_or(0));
   if (!founding.has_value()) own.set_is_outside(true);
   CompareWithVolumeNote(HeedsOtherPaths() ? ReadLastNoteOf(config_, own.directory_id()) : note);
-  if (!config_.drill)
-    CompareWithLaterState(join_file_->record().later_state(), member_->data_dir->state_dir(), &found_);
+  CompareWithLaterStates(member_->data_dir->state_dir(), &found_);
   // The file PEERS also knows the members that have joined since the state's last flush.
   KEEL_ASSIGN_OR_RETURN(member_->seen, ReadPeersFile(config_.data_dir));
   if (own.log() != Standing::SOUND && HasState(own)) {
@@ -413,13 +415,18 @@ absl::Status FoundData::DescribeNames(const raft::Membership& newest) {
   return absl::OkStatus();
 }
 
+// Two copies may have had the same number of starts. The time of an earlier start shows only that JOIN is old.
+bool FoundData::HasMissedStart(const VolumeNote& note) const {
+  const joining::Record record = join_file_->record();
+  const uint64_t starts = member_->identity.starts;
+  return starts < note.starts ||
+         (record.start() == starts && record.started_at() != 0 && record.started_at() < note.started_at);
+}
+
 void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   Standing& own = found_.own;
   if (!note.has_value() || !CanVote(own) || !HasState(own) || !found_.damage.empty()) return;
   const uint64_t starts = member_->identity.starts;
-  // Two copies may have had the same number of starts. The time of an earlier start shows only that JOIN is old.
-  const int64_t started_at = join_file_->record().start() == starts ? join_file_->record().started_at() : 0;
-  const bool has_missed_start = starts < note->starts || (started_at != 0 && started_at < note->started_at);
   const bool lacks_entries = own.last_index() < note->applied_index || own.last_term() < note->applied_term;
   if (note->directory_id != own.directory_id()) {
     // A fresh restore has never been started.
@@ -429,7 +436,7 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
     AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ",
                            note->applied_index, own.last_term() < note->applied_term ? " of a later term" : "",
                            " according to ", note->path));
-  } else if (has_missed_start) {
+  } else if (HasMissedStart(*note)) {
     AddDamage("the member has had a later start, according to " + note->path);
   }
   own.set_is_set_back(!found_.damage.empty());
@@ -554,6 +561,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   }
   KEEL_RETURN_IF_ERROR(OpenLog(decision));
   KEEL_RETURN_IF_ERROR(RecallUsedRevision());
+  KEEL_RETURN_IF_ERROR(PassOverLaterStates(dir.state_dir()));
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
   const int64_t now = std::max(absl::ToUnixMicros(absl::Now()), join_file_->record().started_at() + 1);
   // These fields only help after an accident, so a full disk must not stop the start here.

@@ -61,6 +61,7 @@ class FoundData {
   absl::Status Describe(const std::optional<VolumeNote>& note);
   std::string LastName() const;
   absl::Status DescribeNames(const raft::Membership& newest);
+  bool HasMissedStart(const VolumeNote& note) const;
   void CompareWithVolumeNote(const std::optional<VolumeNote>& note);
   void AddDamage(absl::string_view what);
   DamageNote Incident() const;

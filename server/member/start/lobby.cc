@@ -403,15 +403,16 @@ class Lobby {
     {
       absl::MutexLock lock(&mu_);
       if (applicant_ == nullptr || applicant_->founds() || applicant_->grant().has_value()) {
-        applicant_ =
-            std::make_unique<Applicant>(Applicant::Options{.name = config_.name,
-                                                           .peer_urls = UrlTexts(config_.initial_advertise_peer_urls),
-                                                           .observes_from = observes_from_,
-                                                           .seed = Random::EntropySeed(),
-                                                           .expects_cluster = expects_cluster_,
-                                                           .restores = !config_.restore_from.empty(),
-                                                           .former_peers = FormerPeers(config_)},
-                                        record);
+        applicant_ = std::make_unique<Applicant>(
+            Applicant::Options{.name = config_.name,
+                               .peer_urls = UrlTexts(config_.initial_advertise_peer_urls),
+                               .observes_from = observes_from_,
+                               .seed = Random::EntropySeed(),
+                               .expects_cluster = expects_cluster_,
+                               .restores = !config_.restore_from.empty(),
+                               .archives = !config_.archive_dir.empty() || !config_.archive_command.empty(),
+                               .former_peers = FormerPeers(config_)},
+            record);
       }
       round = applicant_->Begin(size, Clock::Real().Now());
     }

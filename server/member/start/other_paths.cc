@@ -104,16 +104,14 @@ std::optional<VolumeNote> ReadLastNoteOf(const Config& config, uint64_t director
   return own;
 }
 
-std::optional<std::string> FindLaterPath(const Config& config, const FoundOnVolumes& found) {
-  const std::optional<VolumeNote> note = ReadLastNoteOf(config, found.own.directory_id());
-  if (!note.has_value() || !IsStillElsewhere(*note, config)) return std::nullopt;
+std::optional<std::string> FindLaterPath(const Config& config, const VolumeNote& last, const FoundOnVolumes& found,
+                                         bool has_missed_start) {
+  if (!IsStillElsewhere(last, config)) return std::nullopt;
   // A link may have been pointed at a new directory.
-  if (note->data_dir == AbsoluteDir(config.data_dir) && !GoesOnFrom(*note, found.own.directory_id()))
-    return std::nullopt;
-  const bool lacks_entries = found.own.log() == joining::Standing::SOUND && found.log_end < note->applied_index;
-  if (note->directory_id == found.own.directory_id() && found.starts >= note->starts && !lacks_entries)
-    return std::nullopt;
-  return absl::StrCat("this member has since run on ", note->real_dir, ", which has writes that ", config.data_dir,
+  if (last.data_dir == AbsoluteDir(config.data_dir) && !GoesOnFrom(last, found.own.directory_id())) return std::nullopt;
+  const bool lacks_entries = found.own.log() == joining::Standing::SOUND && found.log_end < last.applied_index;
+  if (last.directory_id == found.own.directory_id() && !has_missed_start && !lacks_entries) return std::nullopt;
+  return absl::StrCat("this member has since run on ", last.real_dir, ", which has writes that ", config.data_dir,
                       " lacks; correct --data-dir, or move that directory away to go on with this one's writes alone");
 }
 

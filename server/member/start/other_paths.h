@@ -22,8 +22,10 @@ uint64_t FindPredecessor(const Config& config, const storage::MemberIdentity& id
 // Returns the member's own note, or a later one of a copy of the directory, or of a restore that has taken its place.
 std::optional<VolumeNote> ReadLastNoteOf(const Config& config, uint64_t directory_id);
 
-// Returns advice for the operator if such a copy or restore has gone on from the found directory, and is still there.
-std::optional<std::string> FindLaterPath(const Config& config, const FoundOnVolumes& found);
+// Returns advice for the operator if the directory of that `last` note has gone on from the found one, and is still
+// there under another path.
+std::optional<std::string> FindLaterPath(const Config& config, const VolumeNote& last, const FoundOnVolumes& found,
+                                         bool has_missed_start);
 
 // Returns the path of a directory with writes that has served since this one, and is still there, or an empty string.
 // That directory may be of an unrelated cluster. `directory_id` is zero for an empty directory.

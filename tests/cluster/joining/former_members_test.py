@@ -38,7 +38,7 @@ class FormerMembersTest(OutageCase):
         self.assertTrue(self.has(drill))
 
     def test_the_advice_names_the_furthest_data_if_all_that_answer_have_left(self):
-        a, b, c = self.launch(*self.members(3, *QUICK))
+        a, b, c = self.launch(*self.members(3, *QUICK, "--archive-dir=archive"))
         kill(c)
         self.put(a)
         a.do("cluster", "resize", "1")
@@ -48,7 +48,7 @@ class FormerMembersTest(OutageCase):
         c.launch()
         self.wait(lambda: "set the former member's data aside" in c.log())
         lose(a)
-        self.advice("the newest folder former-. of n10", c)
+        self.advice("and restore the archive.*the newest folder former-. of n10", c)
 
     def test_the_data_of_a_removed_member_leads_up_to_the_log_of_the_last_one(self):
         must("openssl", "rand", "-out", "key", "32")

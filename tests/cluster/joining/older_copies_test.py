@@ -71,17 +71,21 @@ class OlderCopiesTest(OutageCase):
             must("tar", "xf", "copy.tar")
             if not is_new_generation:
                 self.assertIn("start the member once", restore(*self.static(1), "snapshot", "restore", a.name, *flags, log=""))
-            for _ in range(2):  # The finding outlasts a restart.
+            for is_repeated in False, True:  # The finding outlasts a restart, and the same slip.
+                if is_repeated:
+                    shutil.rmtree(f"{a.name}/log")
+                    must("tar", "xf", "copy.tar")
                 a.launch()
-                token = self.advice(r"(?s)keeps a later state.*newest folder state/damaged-.*(--recover=\S+)", a)[1]
+                token = self.advice(r"(?s)keeps a later state.*folder state/damaged-1 .*(--recover=\S+)", a)[1]
                 a.stop()
+            kept = glob.glob(f"{state}/damaged-*")
             self.assertIn(f"{state}/damaged-1 has a state with later writes", restore(*self.static(1), "snapshot", "restore", a.name, *flags, log=""))
             a.set(token)
             self.assertFalse(self.has(*self.launch(a)))
             self.assertIn(f"{state}/damaged-1", a.log())
             a.stop()
             self.launch(a)[0].stop()
-            self.assertEqual(glob.glob(f"{state}/damaged-*"), [f"{state}/damaged-1"])
+            self.assertCountEqual(glob.glob(f"{state}/damaged-*"), kept)
             (drill,) = self.launch(Server(self, "--drill", f"--data-dir={a.name}", *flags))
             self.assertIn("leaves out the files named damaged-*", drill.log())
             os.rename(f"{a.name}/log", "away")
@@ -92,6 +96,23 @@ class OlderCopiesTest(OutageCase):
             (new,) = self.static(1, *flags)
             self.assertIn("restored 1 keys", restore(new, "snapshot", "restore", f"{state}/damaged-1", *flags, log=""))
             self.assertTrue(self.has(*self.launch(new)))
+
+    def test_the_advice_joins_a_later_state_with_the_later_segments_of_the_log(self):
+        must("openssl", "rand", "-out", "key", "32")  # An encrypted log begins a segment at each start.
+        a, b, c = self.launch(*self.static(3, "--encryption-key-file=key"))
+        a.stop()
+        must("tar", "cf", "copy.tar", a.name)
+        for key in "early", "flushed", "kept":
+            self.put_everywhere(key, *self.launch(a))
+            kill(a) if key == "kept" else a.stop()
+        lose(b, c)
+        must("tar", "xf", "copy.tar")
+        os.remove(sorted(glob.glob(f"{a.name}/log/0*.log"))[-3])
+        a.launch()
+        self.advice("--with-log .* takes the folder state/damaged-1 of", a)
+        a.stop()
+        words = "snapshot", "restore", f"{a.name}/state/damaged-1", "--encryption-key-file=key", "--trust-log"
+        self.assertIn("restored 3 keys", restore(*self.static(1), *words, log=a.name))
 
     def test_a_later_state_shows_members_without_notes_that_they_are_copies(self):
         a, b, c = members = self.launch(*self.static(3))

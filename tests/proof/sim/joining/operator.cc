@@ -23,12 +23,11 @@ std::optional<server::WayOut> Operator::AskDoctor() const {
     if (auto way = server::FindWayOut(site_.StandingOf(host), site_.SurveyFor(host), ""); way.has_value()) return way;
   }
   for (const Host& host : site_.hosts) {
-    if (host.applicant == nullptr || host.applicant->waits_for().find("has left a cluster") == std::string::npos)
-      continue;
-    const Host& newest = *std::ranges::max_element(
-        site_.hosts, {}, [](const Host& each) { return server::LogEnd(each.record.former_data()); });
-    return server::WayOut{
-        .step = server::WayOut::Step::kRestore, .former_member = newest.name, .advice = host.applicant->waits_for()};
+    const std::string advice = host.applicant != nullptr ? host.applicant->waits_for() : "";
+    for (const Host& holder : site_.hosts) {
+      if (advice.find("former-* of " + holder.name + ",") == std::string::npos) continue;
+      return server::WayOut{.step = server::WayOut::Step::kRestore, .former_member = holder.name, .advice = advice};
+    }
   }
   return std::nullopt;
 }
