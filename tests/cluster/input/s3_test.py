@@ -13,13 +13,14 @@ from backups import (
     restore_flags,
     reveals_secret,
 )
-from harness import (, remove_note
+from harness import (
     KEELCTL,
     Case,
     Server,
     eventually,
     introduce,
     must,
+    remove_note,
     run,
     write,
 )

@@ -142,7 +142,8 @@ void Site::Ask(Host& host, const server::Applicant::Round& round,
 
 void Site::Answer(Host& host, const joining::Request& request, const std::function<void(joining::Standing)>& answer) {
   if (host.applicant != nullptr) {
-    const joining::Standing standing = host.applicant->Answer(request);
+    joining::Standing standing = host.applicant->Answer(request);
+    if (host.record.has_former_data()) *standing.mutable_former_data() = host.record.former_data();
     if (MayCrash(host)) return;
     host.record = host.applicant->record();
     return answer(standing);
