@@ -48,7 +48,9 @@ absl::Status WriteDamageNote(storage::DataDir& dir, const DamageNote& note) {
 }
 
 void NoteForgotten(storage::DataDir& dir, std::string what) {
-  const absl::Status noted = WriteDamageNote(dir, {.kind = DamageNote::Kind::kForgotten, .what = std::move(what)});
+  const uint64_t start = dir.identity().value_or(storage::MemberIdentity()).starts;
+  const absl::Status noted =
+      WriteDamageNote(dir, {.kind = DamageNote::Kind::kForgotten, .start = start, .what = std::move(what)});
   if (noted.ok()) return;
   KEEL_LOG_ERROR("cannot mark the data directory as outdated; do not start this member again", {{"error", noted}});
 }

@@ -282,6 +282,11 @@ absl::Status FoundData::HeedNote() {
   const storage::StateStore* const store = member_->store.get();
   KEEL_ASSIGN_OR_RETURN(note_, ReadDamageNote(config_.data_dir));
   if (note_.has_value() && note_->kind == DamageNote::Kind::kForgotten) {
+    // The latest files may have been unpacked over the condemned ones. Versions before 0.4 note no start.
+    if (note_->start != 0 && note_->start != member_->identity.starts) {
+      note_.reset();
+      return absl::OkStatus();
+    }
     found_.own.set_is_outdated(true);
     AddDamage(note_->what);
     return absl::OkStatus();

@@ -114,6 +114,19 @@ class OlderCopiesTest(OutageCase):
         words = "snapshot", "restore", f"{a.name}/state/damaged-1", "--encryption-key-file=key", "--trust-log"
         self.assertIn("restored 3 keys", restore(*self.static(1), *words, log=a.name))
 
+    def test_the_latest_files_count_when_they_are_unpacked_over_a_refused_copy(self):
+        a, b, c = self.launch(*self.static(3))
+        a.stop()
+        shutil.copytree(a.name, "older")
+        self.put_everywhere("kept", *self.launch(a), b, c)
+        a.stop()
+        os.rename(a.name, "latest")
+        os.rename("older", a.name)
+        self.refuses(a, "start this member on its latest directory")
+        shutil.rmtree(f"{a.name}/state")
+        must("cp", "-a", "latest/.", a.name)
+        self.assertTrue(self.has(*self.launch(a)))
+
     def test_a_later_state_shows_members_without_notes_that_they_are_copies(self):
         a, b, c = members = self.launch(*self.static(3))
         for member in a, b:
