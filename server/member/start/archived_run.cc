@@ -8,6 +8,7 @@
 #include "server/member/bootstrap.h"
 #include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/catalog.h"
+#include "server/upkeep/archive/file_facts.h"
 #include "server/upkeep/archive/options.h"
 #include "server/upkeep/archive/spool.h"
 
@@ -52,18 +53,35 @@ uint64_t FindArchivedIndex(const archive::Location& place, uint64_t cluster_id) 
   return index;
 }
 
-// Returns the highest revision in the archive if none of its writers has known one of the `directories`, or else zero.
-int64_t FindStrangersRevision(const archive::Location& place, const std::set<uint64_t>& directories) {
-  std::map<uint64_t, archive::ArchiveFile> latest;  // By writer.
-  for (const std::string& text : place.List("").value_or(std::vector<std::string>())) {
+// Returns the last file of each directory whose files' names begin with `prefix`.
+std::map<uint64_t, archive::ArchiveFile> ReadLastFiles(const archive::Location& place, const std::string& prefix) {
+  std::map<uint64_t, archive::ArchiveFile> latest;
+  for (const std::string& text : place.List(prefix).value_or(std::vector<std::string>())) {
     const std::optional<archive::FileName> name = archive::FileName::Parse(text);
     if (name.has_value() && name->sequence >= latest[name->directory_id].name.sequence)
       latest[name->directory_id].name = *name;
   }
+  for (auto& [writer, file] : latest)
+    CheckFile(place, archive::Checked::kHeader, &file).IgnoreError();  // A file that is not read is no evidence.
+  return latest;
+}
+
+// Returns the highest revision that the cluster has archived without the member since `started`, or zero.
+int64_t FindRevisionWithout(const archive::Location& place, const joining::Standing& member, absl::Time started) {
+  int64_t revision = 0;
+  for (const auto& [writer, file] : ReadLastFiles(place, archive::IdText(member.cluster_id()))) {
+    if (file.is_usable() && file.name.cluster_id == member.cluster_id() && file.header.last.time > started &&
+        std::ranges::count(file.header.origin.member_directories, member.directory_id()) == 0)
+      revision = std::max(revision, file.header.last.position.revision);
+  }
+  return revision;
+}
+
+// Returns the highest revision in the archive if none of its writers has known one of the `directories`, or else zero.
+int64_t FindStrangersRevision(const archive::Location& place, const std::set<uint64_t>& directories) {
   const auto is_live = [&directories](uint64_t id) { return id != 0 && directories.contains(id); };
   int64_t revision = 0;
-  for (auto& [writer, file] : latest) {
-    CheckFile(place, archive::Checked::kHeader, &file).IgnoreError();  // A file that is not read is no evidence.
+  for (const auto& [writer, file] : ReadLastFiles(place, "")) {
     if (is_live(writer) || std::ranges::any_of(file.header.origin.member_directories, is_live)) return 0;
     if (file.is_usable()) revision = std::max(revision, file.header.last.position.revision);
   }
@@ -84,6 +102,20 @@ std::string ArchivedRun::FindPassedOver(const joining::Standing& member) {
   if (revision <= 1) return "";
   return absl::StrCat("the cluster was founded without the writes in the --archive-dir of ", config_.name,
                       ", which has an earlier cluster up to revision ", revision);
+}
+
+std::string ArchivedRun::FindRecovery(const Situation& situation, int64_t revision) {
+  if (config_.archive_dir.empty() || !HasAdmittedState(situation.own)) return "";
+  const auto find = [place = config_.archive_dir, own = situation.own,
+                     started = absl::FromUnixMicros(situation.record.started_at())] {
+    return FindRevisionWithout(place, own, started);
+  };
+  const auto later =
+      static_cast<int64_t>(Look("recovery", find, std::chrono::milliseconds(config_.election_ms)).value_or(0));
+  if (later - revision < archive::kSkippedRevisionsMin) return "";
+  return absl::StrCat(config_.name,
+                      " has started on its former data, although its --archive-dir shows that the cluster ",
+                      "was recovered without it, and has reached revision ", later);
 }
 
 std::optional<uint64_t> ArchivedRun::Look(const std::string& question, const std::function<uint64_t()>& find,

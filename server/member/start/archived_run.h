@@ -28,6 +28,9 @@ class ArchivedRun {
   // An empty member calls this before it joins the cluster of `member`, which was founded in its absence. Returns a
   // warning if the archive has only other clusters' writes, or else an empty string. It blocks at most for patience.
   std::string FindPassedOver(const joining::Standing& member);
+  // Returns a warning if a recovery has gone on without the member since its last start, or else an empty string.
+  // `revision` is that of the member's state. It waits for the archive for at most an election timeout.
+  std::string FindRecovery(const Situation& situation, int64_t revision);
 
  private:
   // Runs `find` in the background, once for each new question. Returns its result, or nullopt until there is one.

@@ -219,8 +219,9 @@ class Lobby {
         KEEL_LOG_ERROR("marked the data directory as a copy", {{"reason", decision.reason}});
         break;
       case kMarkOutdated:
-        return WriteDamageNote(*data_.member().data_dir,
-                               {.kind = DamageNote::Kind::kForgotten, .what = decision.reason});
+        return WriteDamageNote(
+            *data_.member().data_dir,
+            {.kind = DamageNote::Kind::kForgotten, .start = data_.member().identity.starts, .what = decision.reason});
       case kLeave:
         KEEL_LOG_WARN("joining anew", {{"reason", decision.reason}});
         observes_from_ = Clock::Real().Now() + kPeriodsBeforeObserving * config_.stabilization_time;
@@ -251,6 +252,7 @@ class Lobby {
     EndWait();
     if (!decision.reason.empty()) KEEL_LOG_WARN(decision.reason, {{"damage", situation.damage}});
     WarnOfPassedOverPath(situation.own.directory_id());
+    if (decision.step == kRun) WarnOfPassedOverRecovery(situation, survey);
     const bool loses_entries = decision.accepts_loss && situation.own.log() != joining::Standing::SOUND;
     const bool goes_back = decision.unasked_rollback.has_value();
     if (goes_back) gone_back_ = "the members have started on older copies of their data directories";
@@ -305,6 +307,16 @@ class Lobby {
     KEEL_LOG_WARN(
         "another data directory has served at this address, and has writes that this one lacks; check --data-dir",
         {{"data-dir", config_.data_dir}, {"other-data-dir", dir}});
+  }
+
+  // The members that a recovery has given up may be a sound majority, which no stored evidence overrules.
+  void WarnOfPassedOverRecovery(const Situation& situation, const Survey& survey) {
+    if (data_.member().store == nullptr || absl::c_any_of(survey.answers, std::mem_fn(&joining::Standing::has_leader)))
+      return;
+    const std::string warning = archived_run_.FindRecovery(situation, data_.member().store->current_revision().value());
+    if (warning.empty()) return;
+    gone_back_ = warning;
+    KEEL_LOG_WARN(warning + "; to keep those writes, restore them with `keelctl restore --history` (docs/outage.md)");
   }
 
   absl::Status Found() {

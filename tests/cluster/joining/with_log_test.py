@@ -364,6 +364,7 @@ class WithLogTest(OutageCase):
         self.archive_keys(a, ["lost"])
         a.stop()
         self.launch(b, c)
+        self.advice("gone back .*was recovered without it", b, c)
         self.archive_keys(b, [1, 2])
         self.assertIn("abandoned", run(KEELCTL, "archive", "status", "archive").text)
         self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=archive", log=""))
