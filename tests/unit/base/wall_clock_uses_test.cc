@@ -48,6 +48,7 @@ const std::set<std::string>& TellTimeOfDay() {
       "client/src/list_watcher.cc",
       "client/src/watch_stream.cc",
       "server/upkeep/archive/archiver.cc",
+      "server/upkeep/archive/branches.h",  // A branch that ends in the future has had a wrong clock.
       "server/upkeep/archive/s3/session.cc",
       "server/store/auth/audit_log.cc",
       "server/store/auth/tokens.h",
