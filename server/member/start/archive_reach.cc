@@ -24,7 +24,6 @@ const archive::History* HistoryOfDirectory(const archive::Catalog& catalog, uint
   return found;
 }
 
-// The last file may be that of a lagging member.
 // An encrypted piece gives nothing, because a member has no identity.
 std::shared_ptr<const storage::LogRun> ReadWantedEntries(const archive::History& history,
                                                          const ArchiveQuestion& question) {

@@ -240,6 +240,7 @@ Moment LastMomentOf(const History& history) {
   return last;
 }
 
+// The last file may be that of a lagging member.
 int64_t HighestRevisionOf(const History& history) {
   int64_t revision = 0;
   for (const ArchiveFile& file : history.files) {
