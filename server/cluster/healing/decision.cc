@@ -12,8 +12,8 @@
 #include "server/cluster/founding/founder.h"
 #include "server/cluster/healing/naming.h"
 #include "server/cluster/healing/other_cluster.h"
+#include "server/cluster/healing/restore_advice.h"
 #include "server/cluster/healing/rivals.h"
-#include "server/cluster/healing/way_out.h"
 #include "server/cluster/peer/ancestry.h"
 #include "storage/data_dir.h"
 

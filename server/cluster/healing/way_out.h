@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <vector>
 #include "server/cluster/healing/standing.h"
 
 namespace keel::server {
@@ -29,12 +28,6 @@ struct WayOut {
   std::string finding;
   std::string advice;
 };
-
-// Returns true if the member's log has entries that its own state does not lead up to. HowToUseLog() names the restore
-// that keeps them; the logs of the `further` members lead up to them.
-bool HasLogForRestore(const joining::Standing& member);
-std::string HowToUseLog(const joining::Standing& member, const std::vector<const joining::Standing*>& further,
-                        const joining::Standing& archivist);
 
 // Returns nullopt if a member has a leader, or if `own` has no say. `token_file` is the value of --recover-file.
 std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file);
