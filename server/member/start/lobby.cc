@@ -12,7 +12,6 @@
 #include "server/cluster/healing/entry_loan.h"
 #include "server/cluster/healing/known_urls.h"
 #include "server/cluster/healing/other_cluster.h"
-#include "server/cluster/peer/peer_port.h"
 #include "server/member/first_start.h"
 #include "server/member/joining/first_state.h"
 #include "server/member/joining/join_flags.h"
@@ -20,6 +19,7 @@
 #include "server/member/start/archived_run.h"
 #include "server/member/start/found_data.h"
 #include "server/member/start/inquiry.h"
+#include "server/member/start/lobby_port.h"
 #include "server/member/start/other_paths.h"
 #include "server/member/start/waiting_page.h"
 
@@ -54,10 +54,6 @@ class Lobby {
         inquiry_(&config_, Tls()) {
     if (!config_.join.empty()) config_.initial_cluster_state = InitialClusterState::kNew;
   }
-  ~Lobby() {
-    if (port_ != nullptr) port_->Stop();
-    if (io_ != nullptr) io_->Stop();
-  }
 
   absl::StatusOr<Bootstrapped> Run() {
     while (!outcome_.has_value()) {
@@ -67,7 +63,7 @@ class Lobby {
       data_.Close();
       Situation situation = Current(/*is_unreadable=*/true);
       situation.damage = std::string(failure.message());
-      Publish(situation.own);
+      port_.Publish(situation.own);
       inquiry_.Advise(situation, inquiry_.Ask(situation, nullptr));
       KEEL_RETURN_IF_ERROR(Wait(situation, Decide(situation, {}).reason));
       absl::SleepFor(next_look_ - Clock::Real().Now());
@@ -118,7 +114,7 @@ class Lobby {
       KEEL_RETURN_IF_ERROR(looked);
     }
     Situation situation = Current();
-    Publish(AsShown(situation).own);
+    port_.Publish(AsShown(situation).own);
     // An empty member gives no advice, but it may have done so while it awaited its volume.
     if (situation.own.cluster_id() == 0 && !inquiry_.advice().empty()) inquiry_.Rest();
     KEEL_ASSIGN_OR_RETURN(const Survey survey, AskPeers(situation));
@@ -142,7 +138,7 @@ class Lobby {
       if (looks) KEEL_RETURN_IF_ERROR(data_.join_file().Update(remember));
       if (Fellows(situation.own, survey).Newest(&joining::Standing::leads) != nullptr) holds_force_ = false;
       const Situation shown = AsShown(situation);
-      Publish(shown.own);
+      port_.Publish(shown.own);
       inquiry_.Advise(shown, survey);
       return Wait(shown, decision.reason);
     }
@@ -403,37 +399,28 @@ class Lobby {
     }
     absl::SleepFor(kPauseAfterFailure);
     keeps_reason_until_ = Clock::Real().Now() + kPauseAfterFailure;
-    absl::MutexLock lock(&mu_);
-    applicant_->Abandon();
+    port_.AbandonForming();
     return absl::OkStatus();
   }
 
   // Returns a copy of the applicant after the round.
   absl::StatusOr<Applicant> RunRound(uint32_t size, Survey* survey) {
     const joining::Record record = data_.join_file().record();
-    Applicant::Round round;
-    {
-      absl::MutexLock lock(&mu_);
-      if (applicant_ == nullptr || applicant_->founds() || applicant_->grant().has_value()) {
-        applicant_ = std::make_unique<Applicant>(
-            Applicant::Options{.name = config_.name,
-                               .peer_urls = UrlTexts(config_.initial_advertise_peer_urls),
-                               .observes_from = observes_from_,
-                               .seed = Random::EntropySeed(),
-                               .expects_cluster = expects_cluster_,
-                               .restores = !config_.restore_from.empty(),
-                               .archives = !config_.archive_dir.empty() || !config_.archive_command.empty(),
-                               .former_peers = FormerPeers(config_)},
-            record);
-      }
-      round = applicant_->Begin(size, Clock::Real().Now());
-    }
+    const Applicant::Round round = port_.BeginRound(size, [&] {
+      return Applicant({.name = config_.name,
+                        .peer_urls = UrlTexts(config_.initial_advertise_peer_urls),
+                        .observes_from = observes_from_,
+                        .seed = Random::EntropySeed(),
+                        .expects_cluster = expects_cluster_,
+                        .restores = !config_.restore_from.empty(),
+                        .archives = !config_.archive_dir.empty() || !config_.archive_command.empty(),
+                        .former_peers = FormerPeers(config_)},
+                       record);
+    });
     KEEL_RETURN_IF_ERROR(ListenForCallers());
     *survey = inquiry_.peers().Ask(round, {record.former_peer_urls().begin(), record.former_peer_urls().end()});
     if (round.to.empty() && !survey->answers.empty()) inquiry_.WeighArchiveFor(*survey);
-    absl::MutexLock lock(&mu_);
-    applicant_->End(*survey, Clock::Real().Now());
-    return *applicant_;
+    return port_.EndRound(*survey);
   }
 
   // The metrics show `reason` to everybody. The log has `cause` in its place, if there is one, which may name files.
@@ -448,7 +435,7 @@ class Lobby {
     if (!options_.on_wait) return absl::FailedPreconditionError(detail);
     // The certificates of --auto-tls are in the data directory. Without them the member waits with closed ports.
     if (situation.own.cluster_id() != 0 && options_.tls != nullptr) options_.tls->MakeCertificates().IgnoreError();
-    KEEL_RETURN_IF_ERROR(OpenPort());
+    KEEL_RETURN_IF_ERROR(port_.Open(Tls()));
     const bool is_new = situation.own.cluster_id() == 0 && situation.damage.empty() && situation.flags.joins;
     if (is_new) reason = absl::StrCat(kWaitsToJoin, ": ", reason);
     options_.on_wait(is_new ? absl::StrCat(kWaitsToJoin, "; its log says for what") : reason,
@@ -466,66 +453,10 @@ class Lobby {
 
   // The flags of an empty member may name no other one, although its cluster has grown since and is calling it.
   absl::Status ListenForCallers() {
-    if (port_ != nullptr || !options_.on_wait) return absl::OkStatus();
-    KEEL_RETURN_IF_ERROR(OpenPort());
+    if (port_.is_open() || !options_.on_wait) return absl::OkStatus();
+    KEEL_RETURN_IF_ERROR(port_.Open(Tls()));
     absl::SleepFor(kListenBeforeFounding);
     return absl::OkStatus();
-  }
-
-  absl::Status OpenPort() {
-    const PeerTls tls = Tls();
-    if (port_ != nullptr || config_.drill ||
-        (tls.server == nullptr && std::ranges::any_of(config_.listen_peer_urls, &Url::is_tls)))
-      return absl::OkStatus();
-    io_ = std::make_unique<ClientIo>("lobby-io");
-    KEEL_RETURN_IF_ERROR(io_->status());
-    inquiry_.peers().AddTo(&methods_, [this](const joining::Request& request, absl::Time,
-                                             const PeerAnswer<joining::Standing>& answer) { answer(Answer(request)); });
-    inquiry_.peers().NoteRaftCallers(&methods_);
-    donor_.AddTo(&methods_);
-    lender_.AddTo(&methods_);
-    AddPeerMethod<founding::Request, founding::Response>(
-        &methods_, "keel.founding.Founding", "Ask",
-        [this](const founding::Request& request, absl::Time, const PeerAnswer<founding::Response>& answer) {
-          answer(AnswerFounder(request));
-        });
-    port_ = std::make_unique<PeerPort>(
-        io_.get(), PeerPort::Options{.tls = tls.server, .checks_addresses = tls.checks_addresses}, &methods_);
-    KEEL_RETURN_IF_ERROR(port_->Bind(config_.listen_peer_urls));
-    port_->Start();
-    return absl::OkStatus();
-  }
-
-  void Publish(const joining::Standing& own) {
-    absl::MutexLock lock(&mu_);
-    own_ = own;
-    if (own.cluster_id() != 0 || own.state() != joining::Standing::SOUND) applicant_ = nullptr;
-  }
-
-  absl::StatusOr<joining::Standing> Answer(const joining::Request& request) {
-    absl::MutexLock lock(&mu_);
-    if (own_.cluster_id() != 0 || own_.archive_is_in_use()) return own_;
-    if (applicant_ == nullptr) return absl::UnavailableError("the member has no data at hand");
-    joining::Standing standing = applicant_->Answer(request);
-    inquiry_.DescribeArchive(&standing);
-    if (own_.has_former_data()) *standing.mutable_former_data() = own_.former_data();
-    KEEL_RETURN_IF_ERROR(data_.join_file().Update([&promise = applicant_->record()](joining::Record& saved) {
-      saved.set_promised_name(promise.promised_name());
-      saved.set_promised_attempt(promise.promised_attempt());
-    }));
-    return standing;
-  }
-
-  // A member that waits with data keeps empty members from founding its cluster a second time.
-  absl::StatusOr<founding::Response> AnswerFounder(const founding::Request& request) {
-    absl::MutexLock lock(&mu_);
-    if (own_.cluster_id() != request.cluster_id() || own_.is_outside())
-      return absl::UnavailableError("the member is starting");
-    founding::Response response;
-    response.set_standing(founding::Response::ADMITTED);
-    response.set_member_id(own_.member_id());
-    response.mutable_charter()->set_id(own_.founding_id());
-    return response;
   }
 
   Config config_;
@@ -551,17 +482,7 @@ class Lobby {
   WaitingLog waiting_log_{"the member is waiting"};
   WaitingLog copy_log_{"cannot copy the state of a peer"};
   std::optional<absl::StatusOr<Bootstrapped>> outcome_;
-
-  absl::Mutex mu_;
-  joining::Standing own_ ABSL_GUARDED_BY(mu_);
-  std::unique_ptr<Applicant> applicant_ ABSL_GUARDED_BY(mu_);
-  EntryLender lender_{config_.data_dir + "/log", [this] {
-                        absl::MutexLock lock(&mu_);
-                        return own_;
-                      }};
-  RpcMethods methods_;
-  std::unique_ptr<ClientIo> io_;
-  std::unique_ptr<PeerPort> port_;  // Null until the member has to wait or to listen.
+  LobbyPort port_{&config_, &inquiry_, &data_.join_file(), &donor_};  // It opens when the member waits or listens.
 };
 
 }  // namespace
