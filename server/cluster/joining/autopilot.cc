@@ -119,16 +119,21 @@ Autopilot::Step Autopilot::Shrink() const {
     if (kept < WantedSize() && !IsDead(member.id)) ++kept;
   }
   if (last == nullptr || (last->votes() && Voters() <= WantedSize())) return {};
-  // The last member leads when it removes the others, so a cluster does not shrink to a damaged one.
-  if (last->id != facts_.view.self) return facts_.is_damaged ? Step() : Removal(*last, "is beyond the cluster's size");
   // A former leader may have handed over in order to repair itself, and needs time to leave.
-  for (const storage::MemberRecord& member : members) {
-    if (!member.votes() || !IsCaughtUp(member.id, options_.stable)) continue;
-    return {.what = absl::StrCat("handed leadership to ", NameOrId(member),
-                                 ", because this member is beyond the cluster's size"),
-            .successor = member.id};
+  const auto steady = std::ranges::find_if(members, [&](const storage::MemberRecord& member) {
+    return &member != last && member.votes() && IsCaughtUp(member.id, options_.stable);
+  });
+  if (last->id != facts_.view.self) {
+    // Two voters cannot spare one for a repair. The last member leads when it removes the other one, so a cluster does
+    // not shrink to a damaged member either.
+    const bool leaves_two = last->votes() && Voters() == 3;
+    if (facts_.is_damaged || (leaves_two && steady == members.end())) return {};
+    return Removal(*last, "is beyond the cluster's size");
   }
-  return {};
+  if (steady == members.end()) return {};
+  return {.what = absl::StrCat("handed leadership to ", NameOrId(*steady),
+                               ", because this member is beyond the cluster's size"),
+          .successor = steady->id};
 }
 
 Autopilot::Step Autopilot::Grow() const {

@@ -151,18 +151,13 @@ class DeletedFilesTest(OutageCase):
         self.assertIn("later", a.do("get", "later"))
         self.assertNotIn("restarting the member", a.log())
 
-    def test_a_cluster_does_not_shrink_to_a_member_whose_state_has_just_gone(self):
-        a, _, _ = self.launch(*self.members(3, *QUICK))
-        self.wait(lambda: a.ctl("move-leader", "n9").returncode == 0 or a.leads())
-        shutil.rmtree(f"{a.name}/state")
-        a.do("cluster", "resize", "1")
-        self.wait(lambda: "has been repaired" in a.log() and [name for name, each in listed(a).items() if not each.get("isObserver")] == ["n9"])
-        self.put(a)
-
-    def test_a_leader_whose_log_has_just_gone_removes_nobody(self):
-        a, _, _ = self.launch(*self.members(3, *QUICK))
-        self.wait(lambda: a.ctl("move-leader", "n9").returncode == 0 or a.leads())
-        shutil.rmtree(f"{a.name}/log")
-        a.ctl("cluster", "resize", "1")  # A member that has noticed the loss already may refuse.
-        self.wait(lambda: "found damage" in a.log())
-        self.assertNotIn("removed member", a.log().partition("found damage")[0])
+    def test_a_shrink_waits_for_the_repair_of_a_member_whose_files_have_just_gone(self):
+        for part in "state", "log":
+            a, b, c = members = self.launch(*self.members(3, *QUICK, "--stabilization-time=6s"))
+            self.wait(lambda a=a: a.ctl("move-leader", "n9").returncode == 0 or a.leads())
+            shutil.rmtree(f"{a.name}/{part}")
+            self.wait(lambda b=b: b.ctl("cluster", "resize", "1").returncode == 0)
+            self.wait(lambda a=a: [name for name, each in listed(a).items() if not each.get("isObserver")] == ["n9"])
+            self.assertIn("has been repaired", a.log())
+            self.put(a)
+            kill(*members)

@@ -88,9 +88,18 @@ TEST_F(AutopilotTest, ShrinkingTakesTheHighestNumberAndKeepsAQuorum) {
 TEST_F(AutopilotTest, ShrinkingBeginsWithAnAbsentMemberIfTheQuorumNeedsTheHighest) {
   facts_.layout.set_size(1);
   facts_.view.connected.erase(2);
-  EXPECT_THAT(After(1), HasSubstr("removed member n2"));
+  EXPECT_THAT(After(10), HasSubstr("removed member n2"));
   facts_.is_damaged = true;
   EXPECT_EQ(After(1), "");
+}
+
+TEST_F(AutopilotTest, ANewLeaderLeavesTwoVotersOnlyIfTheOtherOneHasStayedHealthy) {
+  facts_.layout.set_size(1);
+  EXPECT_EQ(After(9), "");
+  facts_.view.connected[2] = absl::Seconds(1);
+  EXPECT_EQ(After(1), "");
+  facts_.view.connected[2] = absl::Seconds(10);
+  EXPECT_THAT(After(1), HasSubstr("removed member n3"));
 }
 
 TEST_F(AutopilotTest, ARestartCompletesNoHalfChangedSettingAndAResizeOverrulesIt) {
