@@ -597,6 +597,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_may_have_successor();
   record->clear_refused_term();
   record->clear_is_superseded();
+  record->clear_is_outdated();
   record->clear_witness();
   record->clear_has_yielded();
   record->clear_stopped_for();

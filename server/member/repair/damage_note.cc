@@ -47,12 +47,15 @@ absl::Status WriteDamageNote(storage::DataDir& dir, const DamageNote& note) {
       absl::StrCat(kNoteKinds.at(static_cast<size_t>(note.kind)), "\n", note.start, "\n", note.what, "\n"));
 }
 
-void NoteForgotten(storage::DataDir& dir, std::string what) {
+absl::Status NoteForgotten(storage::DataDir& dir, JoinFile& join_file, std::string what) {
+  KEEL_RETURN_IF_ERROR(join_file.Update([](joining::Record& record) { record.set_is_outdated(true); }));
   const uint64_t start = dir.identity().value_or(storage::MemberIdentity()).starts;
-  const absl::Status noted =
-      WriteDamageNote(dir, {.kind = DamageNote::Kind::kForgotten, .start = start, .what = std::move(what)});
-  if (noted.ok()) return;
-  KEEL_LOG_ERROR("cannot mark the data directory as outdated; do not start this member again", {{"error", noted}});
+  return WriteDamageNote(dir, {.kind = DamageNote::Kind::kForgotten, .start = start, .what = std::move(what)});
+}
+
+bool IsAboutOtherCopy(const DamageNote& note, uint64_t starts, const joining::Record& record) {
+  // Versions before 0.4 note no start, and a damaged record shows nothing.
+  return note.start != 0 && (note.start != starts || (record.started_at() != 0 && !record.is_outdated()));
 }
 
 absl::Status RemoveDamageNote(const std::string& data_dir) {

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "server/member/joining/join_file.h"
 #include "storage/data_dir.h"
 
 namespace keel::server {
@@ -37,8 +38,10 @@ struct DamageNote {
 absl::StatusOr<std::optional<DamageNote>> ReadDamageNote(const std::string& data_dir);
 absl::Status WriteDamageNote(storage::DataDir& dir, const DamageNote& note);
 // Records that the data directory is an outdated copy, so that later starts fail even if the peer that detected this is
-// down. A write error is only logged.
-void NoteForgotten(storage::DataDir& dir, std::string what);
+// down.
+absl::Status NoteForgotten(storage::DataDir& dir, JoinFile& join_file, std::string what);
+// Returns true if other files have been unpacked over those that a note of the kind kForgotten was written for.
+bool IsAboutOtherCopy(const DamageNote& note, uint64_t starts, const joining::Record& record);
 absl::Status RemoveDamageNote(const std::string& data_dir);
 
 // Logs that peers have replaced what `damage` names.

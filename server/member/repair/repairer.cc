@@ -81,7 +81,9 @@ void Repairer::OnFailure(const absl::Status& why) {
 }
 
 void Repairer::OnForgotten(const absl::Status& why) const {
-  NoteForgotten(*data_.data_dir, std::string(why.message()));
+  if (const absl::Status noted = NoteForgotten(*data_.data_dir, *data_.join_file, std::string(why.message()));
+      !noted.ok())
+    KEEL_LOG_ERROR("cannot mark the data directory as outdated; do not start this member again", {{"error", noted}});
   options_.end(options_.joins_anew ? RestartRequest() : why);
 }
 

@@ -282,8 +282,7 @@ absl::Status FoundData::HeedNote() {
   const storage::StateStore* const store = member_->store.get();
   KEEL_ASSIGN_OR_RETURN(note_, ReadDamageNote(config_.data_dir));
   if (note_.has_value() && note_->kind == DamageNote::Kind::kForgotten) {
-    // The latest files may have been unpacked over the condemned ones. Versions before 0.4 note no start.
-    if (note_->start != 0 && note_->start != member_->identity.starts) {
+    if (IsAboutOtherCopy(*note_, member_->identity.starts, join_file_->record())) {
       note_.reset();
       return absl::OkStatus();
     }

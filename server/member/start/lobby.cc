@@ -215,9 +215,7 @@ class Lobby {
         KEEL_LOG_ERROR("marked the data directory as a copy", {{"reason", decision.reason}});
         break;
       case kMarkOutdated:
-        return WriteDamageNote(
-            *data_.member().data_dir,
-            {.kind = DamageNote::Kind::kForgotten, .start = data_.member().identity.starts, .what = decision.reason});
+        return NoteForgotten(*data_.member().data_dir, data_.join_file(), decision.reason);
       case kLeave:
         KEEL_LOG_WARN("joining anew", {{"reason", decision.reason}});
         observes_from_ = Clock::Real().Now() + kPeriodsBeforeObserving * config_.stabilization_time;

@@ -127,6 +127,21 @@ class OlderCopiesTest(OutageCase):
         must("cp", "-a", "latest/.", a.name)
         self.assertTrue(self.has(*self.launch(a)))
 
+    def test_the_latest_files_count_over_a_refused_copy_from_the_same_run(self):
+        a, b, c = self.launch(*self.static(3))
+        copy(a)
+        self.put_everywhere("kept", a, b, c)
+        a.stop()
+        os.rename(a.name, "latest")
+        os.rename(a.name + ".copy", a.name)
+        remove_note(a.name)
+        a.launch()
+        a.process.wait(120)
+        self.refuses(a, "start this member on its latest directory")
+        shutil.rmtree(f"{a.name}/state")
+        must("cp", "-a", "latest/.", a.name)
+        self.assertTrue(self.has(*self.launch(a)))
+
     def test_a_later_state_shows_members_without_notes_that_they_are_copies(self):
         a, b, c = members = self.launch(*self.static(3))
         for member in a, b:
