@@ -19,6 +19,8 @@
 namespace keel::storage {
 namespace {
 
+constexpr char kLaterMark[] = "/LATER";
+
 absl::StatusOr<std::vector<std::string>> ListIfThere(const std::string& dir) {
   absl::StatusOr<std::vector<std::string>> names = Disk::Real().List(dir);
   return absl::IsNotFound(names.status()) ? std::vector<std::string>() : names;
@@ -65,6 +67,14 @@ absl::Status MoveManifest(const std::string& manifest, const std::vector<std::st
   return disk.SyncDir(to);
 }
 
+// Returns zero if the files are incomplete or damaged. Any other error of the system may pass, and shows nothing.
+absl::StatusOr<AppliedPosition> ReadApplied(const std::string& generation) {
+  const absl::StatusOr<StatePoint> point = ReadRocksPoint(generation);
+  if (point.ok()) return point->applied;
+  if (absl::IsInternal(point.status()) || absl::IsResourceExhausted(point.status())) return point.status();
+  return AppliedPosition();
+}
+
 // The generation of an interrupted snapshot is later too, but it was made after the file CURRENT.
 absl::StatusOr<bool> IsLaterGeneration(const std::string& generation, const std::string& current) {
   struct stat other = {};
@@ -72,27 +82,43 @@ absl::StatusOr<bool> IsLaterGeneration(const std::string& generation, const std:
   if (::stat(generation.c_str(), &other) != 0 || ::stat((ParentOf(current) + "/CURRENT").c_str(), &pointer) != 0)
     return ErrnoStatus(errno, "state: cannot look at " + generation);
   if (absl::TimeFromTimespec(pointer.st_ctim) <= absl::TimeFromTimespec(other.st_mtim)) return false;
-  const absl::StatusOr<StatePoint> later = ReadRocksPoint(generation);
-  const absl::StatusOr<StatePoint> earlier = ReadRocksPoint(current);
-  return later.ok() && earlier.ok() && later->applied.index > earlier->applied.index;
+  KEEL_ASSIGN_OR_RETURN(const AppliedPosition later, ReadApplied(generation));
+  KEEL_ASSIGN_OR_RETURN(const AppliedPosition earlier, ReadApplied(current));
+  return earlier.index != 0 && later.index > earlier.index;
 }
 
 // Makes a folder damaged-N, and lets `move` create the generation in it.
-absl::StatusOr<LaterState> SetAside(const std::string& state_dir,
-                                    absl::FunctionRef<absl::Status(const std::string& to)> move) {
+absl::StatusOr<std::string> SetAside(const std::string& state_dir,
+                                     absl::FunctionRef<absl::Status(const std::string& to)> move) {
   KEEL_ASSIGN_OR_RETURN(const std::string folder, CreateAsideFolder(state_dir));
   const std::string name = absl::StrCat(kGenerationPrefix, 1);
   KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), folder + "/CURRENT", name + "\n"));
-  const std::string generation = absl::StrCat(folder, "/", name);
-  KEEL_RETURN_IF_ERROR(move(generation));
+  // The mark is first, so that no crash leaves a later state without one.
+  KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), folder + kLaterMark, ""));
+  KEEL_RETURN_IF_ERROR(move(absl::StrCat(folder, "/", name)));
   KEEL_RETURN_IF_ERROR(Disk::Real().SyncDir(folder));
-  return LaterState{folder, ReadRocksPoint(generation).value_or(StatePoint()).applied};
+  return folder;
+}
+
+absl::StatusOr<std::vector<std::string>> MarkedFolders(const std::string& state_dir) {
+  const absl::StatusOr<std::vector<std::string>> names = ListIfThere(state_dir);
+  std::vector<std::string> marked;
+  if (IsDeviceError(names.status())) return marked;  // The whole state then counts as missing.
+  KEEL_RETURN_IF_ERROR(names.status());
+  for (const std::string& name : *names) {
+    if (!name.starts_with(kSetAsidePrefix)) continue;
+    const std::string mark = absl::StrCat(state_dir, "/", name, kLaterMark);
+    std::error_code error;
+    if (std::filesystem::exists(mark, error)) marked.push_back(name);
+    if (error && error != std::errc::io_error) return ErrnoStatus(error.value(), "state: cannot look at " + mark);
+  }
+  return marked;
 }
 
 }  // namespace
 
-absl::StatusOr<std::vector<LaterState>> SetLaterStatesAside(const std::string& state_dir) {
-  std::vector<LaterState> states;
+absl::StatusOr<std::vector<std::string>> SetLaterStatesAside(const std::string& state_dir) {
+  std::vector<std::string> states;
   KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> current, CurrentGeneration(state_dir));
   if (!current.has_value()) return states;
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> generations, ListIfThere(state_dir));
@@ -110,6 +136,24 @@ absl::StatusOr<std::vector<LaterState>> SetLaterStatesAside(const std::string& s
   const auto move = [&](const std::string& to) { return MoveManifest(manifest, files, *current, to); };
   KEEL_ASSIGN_OR_RETURN(states.emplace_back(), SetAside(state_dir, move));
   return states;
+}
+
+absl::StatusOr<std::vector<LaterState>> ListLaterStates(const std::string& state_dir) {
+  std::vector<LaterState> states;
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, MarkedFolders(state_dir));
+  for (const std::string& name : names) {
+    KEEL_ASSIGN_OR_RETURN(const AppliedPosition applied,
+                          ReadApplied(absl::StrCat(state_dir, "/", name, "/", kGenerationPrefix, 1)));
+    states.push_back({name, applied});
+  }
+  return states;
+}
+
+absl::Status UnmarkLaterStates(const std::string& state_dir) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, MarkedFolders(state_dir));
+  for (const std::string& name : names)
+    KEEL_RETURN_IF_ERROR(RemoveFile(Disk::Real(), absl::StrCat(state_dir, "/", name, kLaterMark)));
+  return absl::OkStatus();
 }
 
 }  // namespace keel::storage

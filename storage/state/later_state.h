@@ -11,13 +11,19 @@
 
 namespace keel::storage {
 
+// Moves each such later state into a folder damaged-N of `state_dir`, which has the layout of `state_dir`, and returns
+// the paths of those. The folder has a mark, because another copy would overwrite any other file.
+// REQUIRES: the state in `state_dir` is not open.
+absl::StatusOr<std::vector<std::string>> SetLaterStatesAside(const std::string& state_dir);
+
 struct LaterState {
-  std::string folder;       // It is named damaged-N, and has the layout of the state's folder.
-  AppliedPosition applied;  // It is zero if the files do not open.
+  std::string folder;       // The name, without a path.
+  AppliedPosition applied;  // It is zero if the files are incomplete or damaged.
 };
 
-// Moves each such later state into a folder of its own in `state_dir`.
-// REQUIRES: the state in `state_dir` is not open.
-absl::StatusOr<std::vector<LaterState>> SetLaterStatesAside(const std::string& state_dir);
+// Returns the marked states.
+absl::StatusOr<std::vector<LaterState>> ListLaterStates(const std::string& state_dir);
+// Removes the marks, and keeps the states.
+absl::Status UnmarkLaterStates(const std::string& state_dir);
 
 }  // namespace keel::storage

@@ -664,7 +664,7 @@ absl::StatusOr<std::optional<std::string>> ReadRocksMeta(const std::string& dir,
   std::unique_ptr<rocksdb::DB> db;
   rocksdb::Status status = OpenRocksDb(RocksAccess::kReadOnly, options, dir,
                                        {{rocksdb::kDefaultColumnFamilyName, MetaOptions()}}, &handles, &db);
-  if (!status.ok()) return FromRocks(status, absl::StrCat("cannot read ", dir));
+  if (!status.ok()) return FromOwnFiles(status, absl::StrCat("cannot read ", dir));
   std::string value;
   status = db->Get(rocksdb::ReadOptions(), handles[0], ToSlice(key), &value);
   db->DestroyColumnFamilyHandle(handles[0]);

@@ -42,7 +42,7 @@ absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenCopyOf(const std::strin
   KEEL_RETURN_IF_ERROR(storage::ReplaceFile(storage::Disk::Real(), dir + "/CURRENT", name + "\n"));
   // Without its key a file would look damaged.
   KEEL_RETURN_IF_ERROR(storage::CheckKeys(storage::ParentOf(dir), keys));
-  KEEL_ASSIGN_OR_RETURN(const std::vector<storage::LaterState> later, storage::SetLaterStatesAside(dir));
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> later, storage::SetLaterStatesAside(dir));
   if (later.empty()) return storage::StateStore::Open({.dir = dir});
   return absl::FailedPreconditionError(
       "an older copy has been unpacked over it; start the member once, which keeps the later state as "

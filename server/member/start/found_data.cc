@@ -25,6 +25,7 @@
 #include "storage/encryption/inventory.h"
 #include "storage/member_disk.h"
 #include "storage/state/current_files.h"
+#include "storage/state/later_state.h"
 #include "storage/state/medium.h"
 
 namespace keel::server {
@@ -382,7 +383,9 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   own.set_founding_id(founding.value_or(0));
   if (!founding.has_value()) own.set_is_outside(true);
   CompareWithVolumeNote(HeedsOtherPaths() ? ReadLastNoteOf(config_, own.directory_id()) : note);
-  CompareWithLaterStates(member_->data_dir->state_dir(), &found_);
+  const std::string state_dir = member_->data_dir->state_dir();
+  KEEL_ASSIGN_OR_RETURN(const std::vector<storage::LaterState> later, storage::ListLaterStates(state_dir));
+  CompareWithLaterStates(state_dir, later, &found_);
   // The file PEERS also knows the members that have joined since the state's last flush.
   KEEL_ASSIGN_OR_RETURN(member_->seen, ReadPeersFile(config_.data_dir));
   if (own.log() != Standing::SOUND && HasState(own)) {
@@ -565,7 +568,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   }
   KEEL_RETURN_IF_ERROR(OpenLog(decision));
   KEEL_RETURN_IF_ERROR(RecallUsedRevision());
-  KEEL_RETURN_IF_ERROR(PassOverLaterStates(dir.state_dir()));
+  KEEL_RETURN_IF_ERROR(storage::UnmarkLaterStates(dir.state_dir()));
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
   const int64_t now = std::max(absl::ToUnixMicros(absl::Now()), join_file_->record().started_at() + 1);
   // These fields only help after an accident, so a full disk must not stop the start here.

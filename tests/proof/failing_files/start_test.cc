@@ -3,10 +3,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <cerrno>
+#include <chrono>
 #include <filesystem>
 #include <set>
 #include "absl/strings/str_cat.h"
 #include "server/member/start/lobby.h"
+#include "storage/state/apply_batch.h"
 #include "tests/proof/failing_files/failing_calls.h"
 #include "tests/support/seed.h"
 #include "tests/support/temp_dir.h"
@@ -41,10 +43,14 @@ class FailingFilesTest : public testing::Test {
     std::filesystem::rename(config_.data_dir, dir_ / "original");
   }
 
-  // Returns false if a start makes fewer calls.
-  bool StartWithFailure(int call, int error) {
+  void PutOriginalBack() {
     std::filesystem::remove_all(config_.data_dir);
     std::filesystem::copy(dir_ / "original", config_.data_dir, std::filesystem::copy_options::recursive);
+  }
+
+  // Returns false if a start makes fewer calls.
+  bool StartWithFailure(int call, int error) {
+    PutOriginalBack();
     FailCall(call, error);
     const absl::Status failure = server::Bootstrap(config_, nullptr).status();
     const char* const function = EndFailure();
@@ -79,6 +85,34 @@ TEST_F(FailingFilesTest, NoErrorOfTheSystemPassesForDamage) {
     for (const int error : ErrorsFor(call)) is_reached = StartWithFailure(call, error);
   }
   EXPECT_GT(noticed_, 200);
+}
+
+TEST_F(FailingFilesTest, NoErrorOfTheSystemHidesALaterStateUnderAnUnpackedCopy) {
+  namespace fs = std::filesystem;
+  PutOriginalBack();
+  {
+    const absl::StatusOr<server::Bootstrapped> member = server::Bootstrap(config_, nullptr);
+    ASSERT_EQ(member.status(), absl::OkStatus());
+    storage::ApplyBatch batch = member->store->BeginBatch();
+    for (const uint64_t index : {2, 3}) {
+      batch.BeginEntry({.index = index, .term = 2});
+      batch.EndEntry();
+    }
+    ASSERT_EQ(batch.Commit().status(), absl::OkStatus());
+    ASSERT_EQ(member->store->Flush(), absl::OkStatus());
+  }
+  fs::rename(config_.data_dir + "/state/gen-1", dir_ / "original/state/gen-2");
+  int call = 0;
+  for (const char* function = ""; function != nullptr;) {
+    PutOriginalBack();
+    fs::last_write_time(config_.data_dir + "/state/gen-2", fs::file_time_type::clock::now() - std::chrono::hours(1));
+    FailCall(++call, EMFILE);
+    const absl::Status failure = server::Bootstrap(config_, nullptr).status();
+    function = EndFailure();
+    ASSERT_THAT(server::Bootstrap(config_, nullptr).status().ToString(), testing::HasSubstr("had reached entry 3"))
+        << "call " << call << ", " << (function != nullptr ? function : "none") << ": " << failure;
+  }
+  EXPECT_GT(call, 50);
 }
 
 }  // namespace
