@@ -87,7 +87,7 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
     standing->add_noted_members(record.witness());
   }
   standing->set_has_yielded(record.has_yielded() && !record.is_superseded());
-  standing->set_is_superseded(record.is_superseded());
+  if (record.is_superseded()) standing->set_is_superseded(true);
   if (record.is_superseded()) standing->clear_is_set_back();
   if (record.leaves() || record.is_copy()) standing->set_is_outside(true);
   if (record.has_former_data()) *standing->mutable_former_data() = record.former_data();
@@ -182,7 +182,8 @@ std::string TroubleOf(const Standing& member) {
   if (member.is_set_back() || member.is_outdated())
     return "the data directory of " + member.name() + " is an older copy";
   std::vector<std::string> parts;
-  if (member.is_superseded()) parts.push_back("a recovery or a removal has left " + member.name() + " behind");
+  if (member.is_superseded())
+    parts.push_back("a recovery, a restore or a removal has left " + member.name() + " behind");
   for (const auto& [part, condition] : {std::pair("state", member.state()), std::pair("log", member.log())}) {
     if (condition == Standing::SOUND) continue;
     parts.push_back(absl::StrCat("the ", part, " of ", member.name(),

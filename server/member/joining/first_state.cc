@@ -11,12 +11,11 @@
 #include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/catalog.h"
 #include "server/upkeep/archive/contest.h"
+#include "server/upkeep/archive/file_facts.h"
 #include "storage/data_dir.h"
 
 namespace keel::server {
 namespace {
-
-constexpr absl::Duration kClocksApartMax = absl::Minutes(1);
 
 absl::StatusOr<archive::Catalog> ListArchive(const std::string& place, archive::Checked depth) {
   return archive::ScanArchive(place, [depth](const archive::FileName&) { return depth; });
@@ -44,7 +43,7 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
     const archive::Moment end = LastMomentOf(other);
     const bool continues = last.files.front().name.last_index >= other.files.back().name.last_index;
     const bool overlaps =
-        BeginOfHistory(other) < begin && begin + (continues ? kClocksApartMax : absl::ZeroDuration()) < end.time;
+        BeginOfHistory(other) < begin && begin + (continues ? archive::kClockSkewMax : absl::ZeroDuration()) < end.time;
     if (!overlaps && !archive::MayBeSuccessor(other, last)) continue;
     return absl::FailedPreconditionError(absl::StrCat(
         "the clusters ", archive::IdText(other.id), " and ", archive::IdText(last.id),

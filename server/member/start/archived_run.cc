@@ -5,9 +5,11 @@
 #include <memory>
 #include <set>
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "server/member/bootstrap.h"
 #include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/catalog.h"
+#include "server/upkeep/archive/contest.h"
 #include "server/upkeep/archive/file_facts.h"
 #include "server/upkeep/archive/options.h"
 #include "server/upkeep/archive/spool.h"
@@ -53,10 +55,10 @@ uint64_t FindArchivedIndex(const archive::Location& place, uint64_t cluster_id) 
   return index;
 }
 
-// Returns the last file of each directory whose files' names begin with `prefix`.
-std::map<uint64_t, archive::ArchiveFile> ReadLastFiles(const archive::Location& place, const std::string& prefix) {
+// Returns the last file of each directory.
+std::map<uint64_t, archive::ArchiveFile> ReadLastFiles(const archive::Location& place) {
   std::map<uint64_t, archive::ArchiveFile> latest;
-  for (const std::string& text : place.List(prefix).value_or(std::vector<std::string>())) {
+  for (const std::string& text : place.List("").value_or(std::vector<std::string>())) {
     const std::optional<archive::FileName> name = archive::FileName::Parse(text);
     if (name.has_value() && name->sequence >= latest[name->directory_id].name.sequence)
       latest[name->directory_id].name = *name;
@@ -66,22 +68,22 @@ std::map<uint64_t, archive::ArchiveFile> ReadLastFiles(const archive::Location& 
   return latest;
 }
 
-// Returns the highest revision that the cluster has archived without the member since `started`, or zero.
-int64_t FindRevisionWithout(const archive::Location& place, const joining::Standing& member, absl::Time started) {
-  int64_t revision = 0;
-  for (const auto& [writer, file] : ReadLastFiles(place, archive::IdText(member.cluster_id()))) {
-    if (file.is_usable() && file.name.cluster_id == member.cluster_id() && file.header.last.time > started &&
-        std::ranges::count(file.header.origin.member_directories, member.directory_id()) == 0)
-      revision = std::max(revision, file.header.last.position.revision);
-  }
-  return revision;
+// As archive::FindSuccessorOf(). Each header costs a request to a bucket, so the last files must give a cause first.
+int64_t FindSuccessor(const archive::Location& place, uint64_t directory_id, int64_t revision, absl::Time served) {
+  const auto is_later = [&](const auto& last) {
+    const archive::ArchiveFile* const file = &last.second;
+    return file->is_usable() && EndTime(file) > served && HasGoneOnWithout(file, directory_id, revision);
+  };
+  if (std::ranges::none_of(ReadLastFiles(place), is_later)) return 0;
+  const auto catalog = archive::ScanArchive(place, [](const archive::FileName&) { return archive::Checked::kHeader; });
+  return catalog.ok() ? archive::FindSuccessorOf(*catalog, directory_id, revision, served, absl::Now()) : 0;
 }
 
 // Returns the highest revision in the archive if none of its writers has known one of the `directories`, or else zero.
 int64_t FindStrangersRevision(const archive::Location& place, const std::set<uint64_t>& directories) {
   const auto is_live = [&directories](uint64_t id) { return id != 0 && directories.contains(id); };
   int64_t revision = 0;
-  for (const auto& [writer, file] : ReadLastFiles(place, "")) {
+  for (const auto& [writer, file] : ReadLastFiles(place)) {
     if (is_live(writer) || std::ranges::any_of(file.header.origin.member_directories, is_live)) return 0;
     if (file.is_usable()) revision = std::max(revision, file.header.last.position.revision);
   }
@@ -97,46 +99,45 @@ std::string ArchivedRun::FindPassedOver(const joining::Standing& member) {
   std::set<uint64_t> directories = {member.directory_id()};
   for (const joining::Standing::Member& listed : member.members()) directories.insert(listed.directory_id());
   const auto find = [place = config_.archive_dir, directories] { return FindStrangersRevision(place, directories); };
-  const std::chrono::milliseconds patience(static_cast<int64_t>(kPatienceTimeouts) * config_.election_ms);
-  const uint64_t revision = Look(absl::StrCat("joins/", member.founding_id()), find, patience).value_or(0);
+  const uint64_t revision = Look(absl::StrCat("joins/", member.founding_id()), find, Patience()).value_or(0);
   if (revision <= 1) return "";
   return absl::StrCat("the cluster was founded without the writes in the --archive-dir of ", config_.name,
                       ", which has an earlier cluster up to revision ", revision);
 }
 
-std::string ArchivedRun::FindRecovery(const Situation& situation, int64_t revision) {
-  if (config_.archive_dir.empty() || !HasAdmittedState(situation.own)) return "";
-  const auto find = [place = config_.archive_dir, own = situation.own,
-                     started = absl::FromUnixMicros(situation.record.started_at())] {
-    return FindRevisionWithout(place, own, started);
-  };
-  const auto later =
-      static_cast<int64_t>(Look("recovery", find, std::chrono::milliseconds(config_.election_ms)).value_or(0));
-  if (later - revision < archive::kSkippedRevisionsMin) return "";
-  return absl::StrCat(config_.name,
-                      " has started on its former data, although its --archive-dir shows that the cluster ",
-                      "was recovered without it, and has reached revision ", later);
+int64_t ArchivedRun::FindHighestRevision() {
+  if (config_.archive_dir.empty()) return 0;
+  const auto find = [place = config_.archive_dir] { return FindStrangersRevision(place, {}); };
+  return static_cast<int64_t>(Look("highest", find, Patience()).value_or(0));
+}
+
+std::chrono::milliseconds ArchivedRun::Patience() const {
+  return std::chrono::milliseconds(static_cast<int64_t>(kPatienceTimeouts) * config_.election_ms);
 }
 
 std::optional<uint64_t> ArchivedRun::Look(const std::string& question, const std::function<uint64_t()>& find,
                                           std::chrono::milliseconds first_wait) {
-  if (std::exchange(asked_for_, question) != question) {
+  const auto [asked, is_new] = answers_.try_emplace(question);
+  std::shared_future<uint64_t>& answer = asked->second;
+  if (is_new) {
     const auto found = std::make_shared<std::promise<uint64_t>>();
-    answer_ = found->get_future();
+    answer = found->get_future();
     if (!looks_.Run([found, find] { found->set_value(find()); }, [] {})) found->set_value(0);
-    answer_.wait_for(first_wait);
+    answer.wait_for(first_wait);
   }
-  if (answer_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return std::nullopt;
-  return answer_.get();
+  if (answer.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return std::nullopt;
+  return answer.get();
 }
 
-void ArchivedRun::Compare(const joining::Record& record, Situation* situation) {
+void ArchivedRun::Compare(const joining::Record& record, int64_t revision, Situation* situation) {
   joining::Standing& own = situation->own;
   const std::string& place = config_.archive_dir;
   if (place.empty() || !CanVote(own) || !situation->damage.empty()) return;
+  const std::string directory = absl::StrCat(own.directory_id(), "/", own.last_index(), "/", record.started_at());
+  if (std::exchange(compared_, directory) != directory) answers_.clear();
   const auto look = [&](const std::string& question, const std::function<uint64_t()>& find) {
     const std::optional<uint64_t> answer = Look(question, find, kQuickArchiveLook);
-    situation->reads_archive = !answer.has_value();
+    situation->reads_archive = situation->reads_archive || !answer.has_value();
     return answer.value_or(0);
   };
   if (own.cluster_id() == 0 && config_.join.empty() && !MayFormEmpty(config_)) {
@@ -157,15 +158,26 @@ void ArchivedRun::Compare(const joining::Record& record, Situation* situation) {
   // A version before 0.4 has not noted its start.
   const absl::Time started =
       std::max(absl::FromUnixMicros(record.started_at()), progress.sealed.value_or(archive::Moment()).time);
-  const auto find = [place, held, started] { return FindForgottenIndex(place, held, started); };
-  const uint64_t forgotten =
-      look(absl::StrCat(own.directory_id(), "/", own.last_index(), "/", record.started_at()), find);
-  if (forgotten == 0) return;
-  own.set_is_set_back(true);
-  own.set_forgotten_index(forgotten);
-  own.set_synced_index(std::max(own.synced_index(), own.forgotten_index()));
-  situation->damage = absl::StrCat("the log ends with entry ", own.last_index(), ", but the member has archived entry ",
-                                   own.forgotten_index(), " in ", config_.archive_dir);
+  const uint64_t forgotten = look("own", [place, held, started] { return FindForgottenIndex(place, held, started); });
+  if (forgotten != 0) {
+    own.set_is_set_back(true);
+    own.set_forgotten_index(forgotten);
+    own.set_synced_index(std::max(own.synced_index(), forgotten));
+    situation->damage = absl::StrCat("the log ends with entry ", own.last_index(),
+                                     ", but the member has archived entry ", forgotten, " in ", place);
+    return;
+  }
+  // Only its own files show until when the directory has served. A recovery has the operator's consent already.
+  if (!progress.sealed.has_value() || record.owed_rollback().advances_revision()) return;
+  const auto find = [place, id = own.directory_id(), revision, served = absl::FromUnixMicros(record.started_at())] {
+    return FindSuccessor(place, id, revision, served);
+  };
+  const uint64_t reached = look("successor", find);
+  if (reached == 0) return;
+  own.set_is_superseded(true);
+  situation->damage =
+      absl::StrCat(place, " has a recovery or a restore from after this member's last run, up to revision ", reached,
+                   "; if that was a rehearsal, start once without --archive-dir");
 }
 
 }  // namespace keel::server

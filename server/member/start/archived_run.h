@@ -2,12 +2,14 @@
 
 // An archive can show that a data directory is an older copy, as the note of its volumes does: it then has entries that
 // this very directory has applied after the last start that it remembers. Unlike the note, the archive outlasts the
-// rollback of a whole machine. It also shows that the cluster of an empty member has existed before.
+// rollback of a whole machine. It also shows that a recovery or a restore has gone on without the member, and that the
+// cluster of an empty member has existed before.
 
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <future>
+#include <map>
 #include <optional>
 #include <string>
 #include "server/cluster/healing/decision.h"
@@ -23,23 +25,23 @@ class ArchivedRun {
   explicit ArchivedRun(const Config* config) : config_(*config) {}
 
   // Notes in `situation` what the archive shows, or that it is still being read. The first call for a directory may
-  // block briefly.
-  void Compare(const joining::Record& record, Situation* situation);
+  // block briefly. `revision` is that of the member's state.
+  void Compare(const joining::Record& record, int64_t revision, Situation* situation);
   // An empty member calls this before it joins the cluster of `member`, which was founded in its absence. Returns a
   // warning if the archive has only other clusters' writes, or else an empty string. It blocks at most for patience.
   std::string FindPassedOver(const joining::Standing& member);
-  // Returns a warning if a recovery has gone on without the member since its last start, or else an empty string.
-  // `revision` is that of the member's state. It waits for the archive for at most an election timeout.
-  std::string FindRecovery(const Situation& situation, int64_t revision);
+  // Returns the highest revision of any cluster in the archive, or zero. It blocks at most for patience.
+  int64_t FindHighestRevision();
 
  private:
+  std::chrono::milliseconds Patience() const;
   // Runs `find` in the background, once for each new question. Returns its result, or nullopt until there is one.
   std::optional<uint64_t> Look(const std::string& question, const std::function<uint64_t()>& find,
                                std::chrono::milliseconds first_wait);
 
   const Config& config_;
-  std::string asked_for_;
-  std::shared_future<uint64_t> answer_;
+  std::string compared_;  // It identifies the directory that the answers are about.
+  std::map<std::string, std::shared_future<uint64_t>> answers_;
   DetachedTasks looks_;
 };
 

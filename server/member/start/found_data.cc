@@ -567,7 +567,6 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
         "taken a lock since the backup");
   }
   KEEL_RETURN_IF_ERROR(OpenLog(decision));
-  KEEL_RETURN_IF_ERROR(RecallUsedRevision());
   KEEL_RETURN_IF_ERROR(storage::UnmarkLaterStates(dir.state_dir()));
   KEEL_RETURN_IF_ERROR(FinishBootstrap(config_, LogOptions(), member_.get()));
   const int64_t now = std::max(absl::ToUnixMicros(absl::Now()), join_file_->record().started_at() + 1);
@@ -582,14 +581,6 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
-}
-
-// This start replaces the note, so the file JOIN has to keep its revision until the rollback has passed that.
-absl::Status FoundData::RecallUsedRevision() {
-  if (!join_file_->record().owed_rollback().advances_revision()) return absl::OkStatus();
-  return join_file_->Update([noted = HighestNotedRevision(config_)](joining::Record& record) {
-    record.mutable_owed_rollback()->set_used_revision(std::max(record.owed_rollback().used_revision(), noted));
-  });
 }
 
 absl::Status FoundData::OpenLog(const Decision& decision) {

@@ -66,7 +66,6 @@ class FoundData {
   void AddDamage(absl::string_view what);
   DamageNote Incident() const;
   storage::RaftLogOptions LogOptions() const;
-  absl::Status RecallUsedRevision();
   absl::Status OpenLog(const Decision& decision);
 
   const Config& config_;

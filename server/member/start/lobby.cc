@@ -89,7 +89,9 @@ class Lobby {
     Situation situation = data_.situation();
     situation.own.set_waits(true);
     if (is_unreadable) situation.own.set_state(joining::Standing::UNREADABLE);
-    archived_run_.Compare(data_.join_file().record(), &situation);
+    const storage::StateStore* const store = data_.member().store.get();
+    archived_run_.Compare(data_.join_file().record(), store != nullptr ? store->current_revision().value() : 0,
+                          &situation);
     inquiry_.Complete(data_.join_file().record(), began_, &situation);
     situation.own.set_archive_is_in_use(situation.is_archived);
     situation.flags.holds_force = holds_force_;
@@ -246,7 +248,6 @@ class Lobby {
     EndWait();
     if (!decision.reason.empty()) KEEL_LOG_WARN(decision.reason, {{"damage", situation.damage}});
     WarnOfPassedOverPath(situation.own.directory_id());
-    if (decision.step == kRun) WarnOfPassedOverRecovery(situation, survey);
     const bool loses_entries = decision.accepts_loss && situation.own.log() != joining::Standing::SOUND;
     const bool goes_back = decision.unasked_rollback.has_value();
     if (goes_back) gone_back_ = "the members have started on older copies of their data directories";
@@ -269,6 +270,7 @@ class Lobby {
       without_consent.flags = {};
       inquiry_.Ask(without_consent, nullptr);
     }
+    KEEL_RETURN_IF_ERROR(RecallUsedRevision());
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Open(decision));
     member.ancestry = std::make_shared<LiveAncestry>(data_.join_file().record().ancestry());
     for (const joining::Standing* const fellow :
@@ -281,6 +283,15 @@ class Lobby {
       RecallCommit(situation.own.ancestry(), &member.initial);
     }
     return Finish(std::move(member));
+  }
+
+  // This start replaces the note, so the file JOIN has to keep its revision until the rollback has passed that.
+  absl::Status RecallUsedRevision() {
+    if (!data_.join_file().record().owed_rollback().advances_revision()) return absl::OkStatus();
+    const int64_t used = std::max(HighestNotedRevision(config_), archived_run_.FindHighestRevision());
+    return data_.join_file().Update([used](joining::Record& record) {
+      record.mutable_owed_rollback()->set_used_revision(std::max(record.owed_rollback().used_revision(), used));
+    });
   }
 
   // The running cluster outranks the archive, so the member joins it all the same. `member` may be null.
@@ -301,16 +312,6 @@ class Lobby {
     KEEL_LOG_WARN(
         "another data directory has served at this address, and has writes that this one lacks; check --data-dir",
         {{"data-dir", config_.data_dir}, {"other-data-dir", dir}});
-  }
-
-  // The members that a recovery has given up may be a sound majority, which no stored evidence overrules.
-  void WarnOfPassedOverRecovery(const Situation& situation, const Survey& survey) {
-    if (data_.member().store == nullptr || absl::c_any_of(survey.answers, std::mem_fn(&joining::Standing::has_leader)))
-      return;
-    const std::string warning = archived_run_.FindRecovery(situation, data_.member().store->current_revision().value());
-    if (warning.empty()) return;
-    gone_back_ = warning;
-    KEEL_LOG_WARN(warning + "; to keep those writes, restore them with `keelctl restore --history` (docs/outage.md)");
   }
 
   absl::Status Found() {

@@ -109,7 +109,8 @@ bool RollbackKeeper::Settle(const joining::OwedRollback& owed) {
   const uint64_t applied = state.applied().index;  // It is read first, so that apply notices a rollback in between.
   const joining::Rollback last = LayoutOf(state).rollback();
   // A migration has served no client, and must keep the revisions of its source.
-  if (IsMigrating(MigrationOf(state)) || IsRollbackDone(owed, first_proposal_, last)) return true;
+  if (IsMigrating(MigrationOf(state)) || IsRollbackDone(owed, first_proposal_, last, state.current_revision().value()))
+    return true;
   const std::vector<storage::MemberRecord> members = state.members();
   const auto own = std::ranges::find(members, member_->member_id, &storage::MemberRecord::id);
   if (own == members.end() || own->directory.starts < starts_) return false;  // Its version is not recorded yet.

@@ -15,7 +15,6 @@ namespace keel::server::archive {
 namespace {
 
 constexpr int kAbandonedBranchesMax = 16;
-constexpr absl::Duration kClockSkewMax = absl::Minutes(1);
 
 // Returns the earliest moment at which two of a directory's pieces begin. The directory has been set back to there.
 const Moment* FindBranchPoint(const FileList& own) {

@@ -54,6 +54,24 @@ bool MayBeSuccessor(const History& other, const History& last) {
          !HasPausedFor(ours, EndTime(std::ranges::min(theirs, {}, EndTime)), ended);
 }
 
+int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, int64_t revision, absl::Time served,
+                        absl::Time now) {
+  for (const History& history : catalog.histories) {
+    for (const ArchiveFile* const file : UsableFilesOf(history)) {
+      if (KnowsDirectory(file, directory_id)) served = std::max(served, ServedTime(file));
+    }
+  }
+  int64_t reached = 0;
+  for (const History& history : catalog.histories) {
+    FileList files = UsableFilesOf(history);
+    std::erase_if(files, [&](const ArchiveFile* file) { return !HasGoneOnWithout(file, directory_id, revision); });
+    if (files.empty()) continue;
+    const auto [first, last] = std::ranges::minmax(files, {}, EndTime);
+    if (served < EndTime(first) && EndTime(last) <= now + kClockSkewMax) reached = std::max(reached, EndRevision(last));
+  }
+  return reached;
+}
+
 bool IsContested(const History& history, const History& branch) {
   const FileList kept = UsableFilesOf(history);
   std::set<uint64_t> ids;

@@ -14,6 +14,7 @@ using FileSet = std::set<const ArchiveFile*>;
 
 // A recovery or an accepted loss skips at least this many revisions.
 inline constexpr int64_t kSkippedRevisionsMin = 1'000'000;
+inline constexpr absl::Duration kClockSkewMax = absl::Minutes(1);  // Clocks that are in order differ by less.
 
 inline uint64_t FirstIndex(const ArchiveFile* file) { return file->header.first.position.index; }
 inline uint64_t EndIndex(const ArchiveFile* file) { return file->header.last.position.index; }
@@ -29,6 +30,16 @@ inline absl::Time ServedTime(const ArchiveFile* file) {
 inline bool HasSkip(const ArchiveFile* file) {
   const auto entries = static_cast<int64_t>(EndIndex(file) - FirstIndex(file));
   return EndRevision(file) - file->header.first.position.revision - entries >= kSkippedRevisionsMin;
+}
+
+inline bool KnowsDirectory(const ArchiveFile* file, uint64_t directory_id) {
+  return file->name.directory_id == directory_id ||
+         std::ranges::count(file->header.origin.member_directories, directory_id) > 0;
+}
+
+// Returns true if the file is from behind a skip of revisions, in a cluster that lacks this directory.
+inline bool HasGoneOnWithout(const ArchiveFile* file, uint64_t directory_id, int64_t revision) {
+  return !KnowsDirectory(file, directory_id) && EndRevision(file) - revision >= kSkippedRevisionsMin;
 }
 
 inline FileList UsableFilesOf(const History& history) {

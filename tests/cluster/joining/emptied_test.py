@@ -1,5 +1,6 @@
 """What any member knows of an earlier cluster keeps empty members from passing over its writes (docs/joining.md)."""
 
+import glob
 import os
 import re
 import shutil
@@ -163,6 +164,55 @@ class ArchivesTest(OutageCase):
         shutil.rmtree(f"{a.name}.restored")
         restore(a, "restore", "--from=archive", f"--history={first}", log="")
         self.assertGreater(int(self.launch(a)[0].call("kv/put", key=b64("later"))["header"]["revision"]), ahead + 3)
+
+    def test_a_restored_backup_passes_the_revisions_in_the_archive_without_a_note(self):
+        (a,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
+        a.do("snapshot", "save", "backup")
+        ahead = 10**14
+        for flags in (f"--bump-revision={ahead}", "--mark-compacted"), ():
+            a.stop()
+            shutil.rmtree(a.settings["data-dir"])
+            restore(a, "snapshot", "restore", "backup", *flags, log="")
+            a.launch(env={"CACHE_DIRECTORY": tempfile.mkdtemp(dir=os.getcwd())})
+            self.archive(a)
+        self.assertGreater(int(a.call("kv/put", key=b64("later"))["header"]["revision"]), ahead + 1000)
+
+    def test_given_up_members_wait_if_their_archive_shows_a_recovery(self):
+        flags = "--archive-dir=archive", "--archive-interval=100ms"
+        for members in self.static(3, *flags), self.members(3, *QUICK, *flags):
+            shutil.rmtree("archive", ignore_errors=True)
+            a, b, c = self.launch(*members)
+            self.wait(lambda: len(glob.glob("archive/*.base")) == 3)
+            kill(b, c)
+            restart(a, self.advice(r"--recover=\S+", a)[0])
+            self.archive(a)
+            kill(a)
+            for member in b, c:
+                member.launch()
+                self.says(member, "has a recovery or a restore from after this member's last run")
+            self.advice(f"bring back {a.settings['name']} .*restore the --archive-dir .*--recover=", b, c)
+            self.assertTrue(self.has(*self.launch(a)))
+            kill(*members)
+
+    def test_former_members_wait_for_a_restore_on_other_hosts_but_not_for_a_rehearsal(self):
+        old, rehearsal, new = (self.static(1, "--archive-dir=archive", "--archive-interval=100ms")[0] for _ in range(3))
+        self.archive(*self.launch(old), "early")
+        old.do("snapshot", "save", "backup")
+        for restored in rehearsal, new:
+            restore(restored, "snapshot", "restore", "backup", log="")
+        self.archive(*self.launch(rehearsal))
+        self.put(old, "later")
+        old.stop()
+        self.put(rehearsal)
+        rehearsal.stop()
+        self.launch(old)[0].stop()
+        self.archive(*self.launch(new))
+        reached = int(new.call("kv/put", key=b64("later"))["header"]["revision"])
+        new.stop()
+        old.launch()
+        restart(old, self.advice(r"has left \S+ behind(?s:.*)restore the --archive-dir .*(--recover=\S+)", old)[1])
+        self.put(old)
+        self.assertGreater(int(old.call("kv/put", key=b64("later"))["header"]["revision"]), reached)
 
     def test_a_restore_passes_the_revisions_that_the_note_of_any_member_shows(self):
         members = self.launch(*self.static(3))

@@ -529,10 +529,12 @@ class ConsentTest(OutageCase):
 
         (a,) = self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1)
         archive("early")
-        # It is on another host. A note of it would make the first directory wait for a token.
+        # It is on another host, so only the archive shows it to the first directory.
         a.set("--restore-from=archive", "--data-dir=elsewhere")
         archive("given up")
-        a.set(f"--data-dir={a.name}")
+        a.set(f"--data-dir={a.name}", "--archive-dir=")
+        self.launch(a)[0].stop()
+        a.set("--archive-dir=archive")
         archive("kept")
         lose(a)
         self.launch(a)

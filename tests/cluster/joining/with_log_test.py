@@ -44,6 +44,16 @@ class WithLogTest(OutageCase):
         file = pathlib.Path(member.settings["data-dir"], "log/HASHES")
         self.wait(lambda: file.exists() and any(each >= index for (each,) in struct.iter_unpack("<Q24x", file.read_bytes())))
 
+    def go_on_behind_the_archive(self, *members):
+        """Starts members that a recovery has given up, and lets them archive again."""
+        for member in members:
+            member.set("--archive-dir=")
+        self.launch(*members)
+        for member in members:
+            member.stop()
+            member.set("--archive-dir=archive")
+        self.launch(*members)
+
     def test_the_directory_of_a_stopped_member_stands_for_a_backup(self):
         def restored(source):
             return restore(*self.static(1), "snapshot", "restore", source, log="")
@@ -363,8 +373,7 @@ class WithLogTest(OutageCase):
             self.put(a, f"lost{number}")
         self.archive_keys(a, ["lost"])
         a.stop()
-        self.launch(b, c)
-        self.advice("gone back .*was recovered without it", b, c)
+        self.go_on_behind_the_archive(b, c)
         self.archive_keys(b, [1, 2])
         self.assertIn("abandoned", run(KEELCTL, "archive", "status", "archive").text)
         self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=archive", log=""))
@@ -383,7 +392,7 @@ class WithLogTest(OutageCase):
         a.stop()
         for member in b, c:
             member.set("--archive-base-interval=1s", "--archive-retention=1s")
-        self.launch(b, c)
+        self.go_on_behind_the_archive(b, c)
         self.archive_keys(b, [1, 2])
         shutil.copytree("archive", "pruned", ignore=shutil.ignore_patterns(".*", "*.partial"))
         self.assertEqual(run(KEELCTL, "archive", "prune", "pruned", "--retention=1ms").returncode, 0)
@@ -409,7 +418,7 @@ class WithLogTest(OutageCase):
         self.launch(a)
         self.archive_keys(a, ["recovered"])
         a.pause()  # The recovered member would otherwise find the other side, which would then stop.
-        self.launch(b, c)
+        self.go_on_behind_the_archive(b, c)
         for number in range(19):
             self.put(b, f"old{number}")
         self.archive_keys(b, ["old"])

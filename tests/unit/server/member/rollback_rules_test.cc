@@ -18,23 +18,25 @@ TEST(RollbackRulesTest, AnotherMembersRollbackCountsOnlyIfItIsLaterAndDoesAsMuch
   joining::OwedRollback owed;
   owed.set_id(1);
   const joining::Rollback proposed = RollbackOf(1, 10, 1000);
-  EXPECT_TRUE(IsRollbackDone(owed, proposed, RollbackOf(1, 11, 1000)));
+  EXPECT_TRUE(IsRollbackDone(owed, proposed, RollbackOf(1, 11, 1000), 1000));
   // The member has not looked between its own rollback and the other one's.
-  EXPECT_TRUE(IsRollbackDone(owed, proposed, RollbackOf(2, 12, 1001)));
+  EXPECT_TRUE(IsRollbackDone(owed, proposed, RollbackOf(2, 12, 1001), 1001));
 
-  EXPECT_FALSE(IsRollbackDone(owed, std::nullopt, RollbackOf(2, 12, 1001)));
-  EXPECT_FALSE(IsRollbackDone(owed, proposed, RollbackOf(2, 10, 1001)));
-  EXPECT_FALSE(IsRollbackDone(owed, proposed, RollbackOf(2, 12, 999)));
-  EXPECT_FALSE(IsRollbackDone(owed, proposed, RollbackOf(2, 12, 1001, /*is_unasked=*/true)));
+  EXPECT_FALSE(IsRollbackDone(owed, std::nullopt, RollbackOf(2, 12, 1001), 1001));
+  EXPECT_FALSE(IsRollbackDone(owed, proposed, RollbackOf(2, 10, 1001), 1001));
+  EXPECT_FALSE(IsRollbackDone(owed, proposed, RollbackOf(2, 12, 999), 999));
+  EXPECT_FALSE(IsRollbackDone(owed, proposed, RollbackOf(2, 12, 1001, /*is_unasked=*/true), 1001));
 }
 
 TEST(RollbackRulesTest, AnotherMembersRollbackMustPassTheUsedRevision) {
   joining::OwedRollback owed;
   owed.set_used_revision(1000);
-  EXPECT_TRUE(IsRollbackDone(owed, std::nullopt, RollbackOf(0, 10, 999)));
+  EXPECT_TRUE(IsRollbackDone(owed, std::nullopt, RollbackOf(0, 10, 999), 999));
   owed.set_advances_revision(true);
-  EXPECT_FALSE(IsRollbackDone(owed, std::nullopt, RollbackOf(0, 10, 999)));
-  EXPECT_TRUE(IsRollbackDone(owed, std::nullopt, RollbackOf(0, 10, 1001)));
+  EXPECT_FALSE(IsRollbackDone(owed, std::nullopt, RollbackOf(0, 10, 999), 999));
+  EXPECT_TRUE(IsRollbackDone(owed, std::nullopt, RollbackOf(0, 10, 1001), 1001));
+  // A member that starts late finds the revisions of its own cluster in the archive.
+  EXPECT_TRUE(IsRollbackDone(owed, std::nullopt, RollbackOf(0, 10, 900), 1000));
 }
 
 }  // namespace
