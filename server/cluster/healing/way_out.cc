@@ -41,7 +41,8 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
     remedies.emplace_back("bring back any other members");
   for (const joining::Standing* const member : fellows.all()) {
     if (member->state() == joining::Standing::MISSING) remedies.push_back("mount the state of " + member->name());
-    if (member->is_outdated()) remedies.push_back("start " + member->name() + " on its latest directory");
+    if (member->is_outdated() || member->successor_index() != 0)
+      remedies.push_back("start " + member->name() + " on its latest directory");
     if (member->log() == joining::Standing::MISSING) remedies.push_back("mount the log of " + member->name());
   }
   std::ranges::sort(remedies);
@@ -79,6 +80,11 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   if (reach(furthest) > index) {
     absl::StrAppend(&loss, "; ", furthest->name(), " had reached entry ", reach(furthest),
                     ", so a backup may have more");
+  }
+  if (const joining::Standing* const moved = std::ranges::max(fellows.all(), {}, &joining::Standing::successor_index);
+      moved->successor_index() > index) {
+    absl::StrAppend(&loss, "; ", moved->name(), " has since reached entry ", moved->successor_index(),
+                    " on another --data-dir, which its log names");
   }
   if (!absent.empty())
     absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "),

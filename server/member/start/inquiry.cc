@@ -15,6 +15,7 @@
 #include "server/member/joining/join_flags.h"
 #include "server/member/joining/restore_source.h"
 #include "server/member/returning_member.h"
+#include "server/member/start/other_paths.h"
 #include "server/member/start/volume_note.h"
 
 namespace keel::server {
@@ -73,6 +74,8 @@ void Inquiry::Describe(const joining::Record& record, joining::Standing* own) co
   DescribeRecord(record, own);
   const bool is_set_aside = own->has_former_data() && !(own->is_outside() && HasAdmittedState(*own));
   if (is_set_aside && CountFormerData(config_.data_dir) == 0) own->clear_former_data();
+  if (own->cluster_id() != 0 && !own->has_leader())
+    own->set_successor_index(FindSuccessorPath(config_, *own).value_or(VolumeNote()).applied_index);
   DescribeArchive(own);
 }
 
@@ -174,7 +177,9 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
               {"finding", way->finding},
               {"advice", way->advice}};
     if (!way->token.empty()) labels["token"] = way->token;
+    const std::optional<VolumeNote> successor = FindSuccessorPath(config_, situation.own);
     outage_log_.Say(absl::StrCat(way->finding, ". What to do: ", way->advice, is_in_order ? "" : remark,
+                                 successor.has_value() ? "; the latest directory here is " + successor->real_dir : "",
                                  survey.silent.empty() ? "" : "; " + survey.silent.front()));
   }
   absl::MutexLock lock(&mu_);

@@ -128,6 +128,19 @@ std::string FindPassedOverPath(const Config& config, uint64_t directory_id) {
   return "";
 }
 
+std::optional<VolumeNote> FindSuccessorPath(const Config& config, const joining::Standing& own) {
+  int64_t rollback_revision = 0;
+  for (const VolumeNote& note : NotesOfPlace(config)) {
+    if (note.cluster_id != own.cluster_id()) continue;
+    // A rollback since the successor's last run has given its writes up.
+    rollback_revision = std::max(rollback_revision, note.rollback_revision);
+    if (note.member_id != own.member_id() && note.applied_index > own.last_index() &&
+        note.rollback_revision == rollback_revision && IsStillElsewhere(note, config))
+      return note;
+  }
+  return std::nullopt;
+}
+
 int64_t HighestNotedRevision(const Config& config) {
   int64_t revision = 0;
   for (const VolumeNote& note : NotesOfPlace(config)) revision = std::max(revision, note.restored_revision);

@@ -192,6 +192,26 @@ class OlderCopiesTest(OutageCase):
             self.says(members[0], f"has since run on {os.path.abspath(members[0].name)}/")
             kill(members[0])
 
+    def test_the_advice_names_the_paths_on_which_all_members_have_been_replaced(self):
+        members = self.launch(*self.members(3, *QUICK))
+        for member in members:
+            member.stop()
+            member.set("--data-dir={name}.new")
+            self.launch(member)
+            self.wait(lambda: not any(each.get("isLearner") for each in listed(members[0]).values()))
+        self.put_everywhere("kept", *members)
+        for member in members:
+            member.stop()
+        for member in members:
+            member.set(f"--data-dir={member.name}")
+            member.launch()
+        self.advice(r"start n11 on its latest directory.*has since reached entry \d+ on another --data-dir", *members)
+        self.wait(lambda: f"directory here is {os.path.abspath(members[2].name)}.new" in members[2].log())
+        kill(*members)
+        for member in members:
+            member.set("--data-dir={name}.new")
+        self.assertTrue(all(map(self.has, self.launch(*members))))
+
     def test_a_later_directory_is_found_without_the_link_that_has_led_to_it(self):
         (a,) = self.launch(*self.static(1))
         a.stop()
