@@ -188,7 +188,7 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
         fellows.Newest([](const auto& each) { return each.is_superseded() || each.has_yielded(); }) != nullptr;
     way->advice =
         absl::StrCat(absl::StrJoin(remedies, ", and "),
-                     is_left_behind ? " to go on with that data. To keep the data of the answering members instead, "
+                     is_left_behind ? " to go on with that data. If that is impossible or unwanted, "
                                     : ", which loses nothing. If that is impossible, ");
   }
   const auto has_open_state = [](const joining::Standing& each) {

@@ -153,11 +153,11 @@ class DeletedFilesTest(OutageCase):
 
     def test_a_shrink_waits_for_the_repair_of_a_member_whose_files_have_just_gone(self):
         for part in "state", "log":
-            a, b, c = members = self.launch(*self.members(3, *QUICK, "--stabilization-time=6s"))
+            a, b, _ = members = self.launch(*self.members(3, *QUICK, "--stabilization-time=6s"))
             self.wait(lambda a=a: a.ctl("move-leader", "n9").returncode == 0 or a.leads())
             shutil.rmtree(f"{a.name}/{part}")
             self.wait(lambda b=b: b.ctl("cluster", "resize", "1").returncode == 0)
+            self.wait(lambda a=a: "has been repaired" in a.log())
             self.wait(lambda a=a: [name for name, each in listed(a).items() if not each.get("isObserver")] == ["n9"])
-            self.assertIn("has been repaired", a.log())
             self.put(a)
             kill(*members)

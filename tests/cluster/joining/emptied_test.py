@@ -174,6 +174,7 @@ class ArchivesTest(OutageCase):
             shutil.rmtree(a.settings["data-dir"])
             restore(a, "snapshot", "restore", "backup", *flags, log="")
             a.launch(env={"CACHE_DIRECTORY": tempfile.mkdtemp(dir=os.getcwd())})
+            self.ready(a)
             self.archive(a)
         self.assertGreater(int(a.call("kv/put", key=b64("later"))["header"]["revision"]), ahead + 1000)
 
@@ -185,12 +186,13 @@ class ArchivesTest(OutageCase):
             self.wait(lambda: len(glob.glob("archive/*.base")) == 3)
             kill(b, c)
             restart(a, self.advice(r"--recover=\S+", a)[0])
+            self.ready(a)
             self.archive(a)
             kill(a)
             for member in b, c:
                 member.launch()
                 self.says(member, "has a recovery or a restore from after this member's last run")
-            self.advice(f"bring back {a.settings['name']} .*restore the --archive-dir .*--recover=", b, c)
+            self.advice("bring back .* impossible or unwanted, restore the --archive-dir .*--recover=", b, c)
             self.assertTrue(self.has(*self.launch(a)))
             kill(*members)
 
@@ -211,6 +213,7 @@ class ArchivesTest(OutageCase):
         new.stop()
         old.launch()
         restart(old, self.advice(r"has left \S+ behind(?s:.*)restore the --archive-dir .*(--recover=\S+)", old)[1])
+        self.ready(old)
         self.put(old)
         self.assertGreater(int(old.call("kv/put", key=b64("later"))["header"]["revision"]), reached)
 
