@@ -186,10 +186,9 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   if (const std::vector<std::string> remedies = Remedies(fellows, survey, absent); !remedies.empty()) {
     const bool is_left_behind =
         fellows.Newest([](const auto& each) { return each.is_superseded() || each.has_yielded(); }) != nullptr;
-    way->advice =
-        absl::StrCat(absl::StrJoin(remedies, ", and "),
-                     is_left_behind ? " to go on with that data. If that is impossible or unwanted, "
-                                    : ", which loses nothing. If that is impossible, ");
+    way->advice = absl::StrCat(absl::StrJoin(remedies, ", and "),
+                               is_left_behind ? " to go on with that data. If that is impossible or unwanted, "
+                                              : ", which loses nothing. If that is impossible, ");
   }
   const auto has_open_state = [](const joining::Standing& each) {
     return !each.waits() && each.state() == joining::Standing::MISSING && each.membership_index() > 0;

@@ -195,14 +195,18 @@ absl::StatusOr<MemberPlan> Autopilot::Admit(const joining::Request& request, uin
   if (request.membership_index() != facts_.view.membership_index) return refuse("it admits one member at a time");
   MemberPlan plan;
   uint64_t former = 0;
+  const storage::MemberRecord* moved = nullptr;  // It is listed at the caller's address, but runs at another one.
   for (const storage::MemberRecord& member : facts_.view.members) {
     const bool has_address = std::ranges::find_first_of(member.peer_urls, urls) != member.peer_urls.end();
     if (member.name != request.name() && !has_address) continue;
     if (member.name.empty() && member.directory.id == 0) return MemberPlan{.newcomer = member.id};
+    if (!member.name.empty() && member.name != request.name() && IsPresent(member.id)) {
+      moved = &member;
+      continue;
+    }
     if (former != 0 || (!member.name.empty() && member.name != request.name() && !IsDead(member.id))) {
-      return refuse("another member is listed at ", absl::StrJoin(urls, ","),
-                    "; correct --name, or run `keelctl member remove` for the member that is gone: that one, or the "
-                    "one to whose address it has moved");
+      return refuse("member ", NameOrId(member), " is listed at ", absl::StrJoin(member.peer_urls, ","),
+                    "; correct --name or the address, or run `keelctl member remove` if that member is gone for good");
     }
     if (!IsAbsent(member.id, has_address ? absl::ZeroDuration() : options_.stable)) {
       return refuse("member ", NameOrId(member), " at ", absl::StrJoin(member.peer_urls, ","),
@@ -211,6 +215,12 @@ absl::StatusOr<MemberPlan> Autopilot::Admit(const joining::Request& request, uin
     if (!HasQuorumWithout(member.id)) return refuse("the other members are no healthy majority");
     former = member.id;
     plan.change.remove = {raft::MemberId(former)};
+  }
+  if (moved != nullptr) {
+    // The caller's former self may be listed where a running member now is, and so keep that one's address in use.
+    if (former != 0) return plan;
+    return refuse("member ", moved->name, " is still listed at ", absl::StrJoin(urls, ","),
+                  "; if that lasts, run `keelctl member remove` for the absent member to whose address it has moved");
   }
   const bool inherits_seat = former != 0 && HasSeat(*facts_.view.Find(former));
   const bool gets_seat = inherits_seat || Seats() < WantedSize();

@@ -45,7 +45,7 @@ class Autopilot {
   void Observe(Facts facts);
   Step Next() const;
   // Answers a JOIN request. The plan's newcomer is `new_id`, or a member at the caller's address that has never
-  // started.
+  // started. A plan without a newcomer only removes the caller's former self, and the caller has to ask again.
   absl::StatusOr<MemberPlan> Admit(const joining::Request& request, uint64_t new_id) const;
 
  private:

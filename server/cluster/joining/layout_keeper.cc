@@ -132,6 +132,10 @@ void LayoutKeeper::Admit(const joining::Request& request, absl::Time deadline,
       plan, deadline,
       [this, name = request.name(), done = std::move(done)](const absl::StatusOr<peer::ChangeResponse>& answer) {
         if (!answer.ok()) return done(answer.status());
+        if (!answer->has_member()) {
+          KEEL_LOG_INFO("removed a member, because an empty one of its name waits for an address", {{"name", name}});
+          return done(absl::UnavailableError("another member has yet to publish its new address"));
+        }
         KEEL_LOG_INFO(answer->member().isobserver() ? "admitted an observer" : "admitted a member",
                       {{"name", name}, {"peer", HexId(answer->member().id())}});
         Wake();

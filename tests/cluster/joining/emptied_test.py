@@ -309,6 +309,18 @@ class ArchivesTest(OutageCase):
             self.says(member, text)
 
 
+class AddressesTest(OutageCase):
+    def test_an_emptied_member_is_replaced_at_the_former_address_of_a_running_one(self):
+        a, b, c = members = self.launch(*self.members(3, *QUICK))
+        self.put(a)
+        for member in members:
+            member.stop()
+        lose(a)
+        for member, other in (a, b), (b, c), (c, a):
+            member.set(f"--listen-peer-urls={other.peer_url}", f"--initial-advertise-peer-urls={other.peer_url}")
+        self.assertTrue(all(map(self.has, self.launch(*members))))
+
+
 class FirstMemberTest(OutageCase):
     """The cluster has grown from one member, whose flags still name no other."""
 

@@ -151,6 +151,21 @@ TEST_F(AutopilotTest, ANameIsTakenOverOnlyWhenItsMemberIsGone) {
   EXPECT_EQ(autopilot_.Admit(request, 7)->change.remove, std::vector{raft::MemberId(3)}) << "--remove-dead-after";
 }
 
+TEST_F(AutopilotTest, AnEmptyMemberAtTheListedAddressOfARunningOneFirstRemovesItsFormerSelf) {
+  joining::Request request;
+  request.set_name("n3");
+  request.add_peer_urls("https://h2:1");
+  facts_.view.connected.erase(3);
+  After(9);
+  EXPECT_THAT(autopilot_.Admit(request, 7).status().ToString(), HasSubstr("has answered lately"));
+  After(1);
+  EXPECT_EQ(autopilot_.Admit(request, 7)->change.remove, std::vector{raft::MemberId(3)});
+  EXPECT_EQ(autopilot_.Admit(request, 7)->newcomer, std::nullopt);
+  facts_.view.members.pop_back();
+  After(1);
+  EXPECT_THAT(autopilot_.Admit(request, 7).status().ToString(), HasSubstr("n2 is still listed at"));
+}
+
 TEST_F(AutopilotTest, LeadershipGoesToTheBestFitZone) {
   Declare(2, 3, /*leader_rank=*/2);
   Declare(3, 3, /*leader_rank=*/1);
