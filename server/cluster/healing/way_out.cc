@@ -89,7 +89,11 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
   if (!absent.empty())
     absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "),
                     " may have had more, also in an archive that no answering member sees");
-  if (absent.size() > fellows.all().size()) loss += "; so may any members that they have added, so ask those too";
+  if (absent.size() > fellows.all().size()) {
+    loss +=
+        "; so may any members that they have added, so ask those too; first make sure that they are down and stay so, "
+        "because a majority that is merely cut off outranks this step";
+  }
   for (const joining::Standing* const member : fellows.all()) {
     if (member->log() != joining::Standing::SOUND && member->synced_index() == 0)
       absl::StrAppend(&loss, "; the lost log of ", member->name(),

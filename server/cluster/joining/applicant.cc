@@ -129,7 +129,7 @@ const joining::Standing* Applicant::ChooseLeader(const Survey& survey) {
   waits_for_ =
       absl::StrCat("the cluster has no leader that this member reaches; `keelctl doctor` says what to do. It reaches ",
                    absl::StrJoin(members, ", "),
-                   options_.restores ? "; --restore-from waits until they run with empty directories" : "");
+                   options_.restores ? "; --restore-from does nothing while a member runs with data" : "");
   if (clusters.size() > 1 || leaders.size() > 1) {
     waits_for_ = absl::StrCat("--join leads to more than one cluster; correct it, or stop the foreign members: ",
                               absl::StrJoin(members, ", "));
@@ -185,7 +185,8 @@ std::string Applicant::WhyNotForm(const Survey& survey) const {
             ? absl::StrCat("restore the archive. Only if `keelctl restore` ends before entry ", end.last_index(), ", ")
             : "",
         "give `keelctl snapshot restore` the newest folder former-* of ", holder,
-        ", or a later backup (docs/outage.md, step 4). Of the members that answer it has most, up to entry ",
+        ", or a later backup (docs/outage.md, step 4). Of the members that answer it has most. That loses any write "
+        "after entry ",
         end.last_index());
   }
   if (options_.expects_cluster) {

@@ -514,7 +514,7 @@ class ConsentTest(OutageCase):
         for member in a, b:
             member.set("--restore-from=backup")
             member.launch()
-        self.advice("It reaches n11 .*--restore-from waits", a, b)
+        self.advice("It reaches n11 .*--restore-from does nothing", a, b)
         self.advice("the --restore-from of n9 may hold more", a, b, c)
         lose(c)
         c.launch()

@@ -163,9 +163,10 @@ class Examination {
                 : "follow the finding on recovery (docs/outage.md)");
       } else if (page.Sum("keel_member_damaged") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
-            "it repairs itself once the other members form a quorum, and takes no writes while files are missing. If all "
-            "members stay like this, put the files back, or else copy the keys out with `keelctl get` before you stop "
-            "any; then restart them, and ask again (docs/outage.md)");
+            "it repairs itself once the other members form a quorum and one of them is sound, and takes no writes while "
+            "files are missing. If all members stay like this, put any missing files back, or else copy the keys out "
+            "with `keelctl get` before you stop any; then restart them, which stops the cluster, and ask again for the "
+            "restore that loses least (docs/outage.md)");
       } else if (page.Sum("keel_member_files_unusable") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " cannot open its own files; its log says why"),
             "mend their owner and rights, or the limit on descriptors, before you restart it");
@@ -460,7 +461,8 @@ class Examination {
         Say(Severity::kProblem, "alarms",
             absl::StrCat(who, "NOSPACE ", has_full_disk ? "because" : "with quota left, so",
                          " its disk is full: writes are refused"),
-            "make room on the disk of its data directory; if the alarm does not go by itself then, `alarm disarm`");
+            "make room on the disks of its data directory and its --wal-dir, also for inodes; "
+            "if the alarm does not go by itself then, `alarm disarm`");
       } else if (absl::StrContains(alarm, "NOSPACE")) {
         Say(Severity::kProblem, "alarms", absl::StrCat(who, "NOSPACE: writes are refused"),
             "compact and delete, or raise --quota-backend-bytes; if the alarm does not go by itself then, `alarm "

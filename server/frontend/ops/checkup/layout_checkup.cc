@@ -30,8 +30,11 @@ void ExamineSize(const ClusterFacts& facts, size_t voters, std::vector<Finding>*
     if (voters == size) return findings->push_back({Severity::kOk, "size", text});
     return findings->push_back(
         {Severity::kWarning, "size", text,
-         voters < size ? "start more members with the same flags, and see their logs; or run `keelctl cluster resize`"
-                       : "it shrinks one member at a time, whenever a majority of the others is healthy"});
+         voters < size
+             ? "a new member votes once it has been healthy for --stabilization-time. If too few run, start more "
+               "members with the same flags, and see their logs; or run `keelctl cluster resize`"
+             : "it keeps the lowest names, and removes one member at a time while a majority of the others is healthy. "
+               "Bring absent members back, or run `keelctl member remove` for those that are gone"});
   }
 }
 
