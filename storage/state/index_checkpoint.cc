@@ -232,11 +232,11 @@ absl::StatusOr<bool> IndexCheckpoint::Step() {
   return dropping_notes_;
 }
 
-absl::Status IndexCheckpoint::Finish() {
+absl::Status IndexCheckpoint::Finish(bool is_damaged) {
   if (disk_ == nullptr) return absl::OkStatus();
   {
     absl::ReaderMutexLock lock(&generation_.mu);
-    if (generation_.published.changes_since_index < std::min(options_.changes_min, kFewChanges))
+    if (!is_damaged && generation_.published.changes_since_index < std::min(options_.changes_min, kFewChanges))
       return absl::OkStatus();
   }
   writer_.reset();

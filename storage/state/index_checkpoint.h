@@ -48,8 +48,9 @@ class IndexCheckpoint {
   // Does a piece of the work when a new file is due. True: more to do. Not OK: the database failed; a disk that takes
   // no file is only logged. On a disk that is nearly full, the file goes.
   absl::StatusOr<bool> Step();
-  // A new file now, unless the one there is nearly new.
-  absl::Status Finish();
+  // A new file now, unless the one there is nearly new. If the state `is_damaged`, there is a new one in any case,
+  // because a start fails if it has to replay a damaged block.
+  absl::Status Finish(bool is_damaged);
 
   // Must compaction note that it removes this tombstone?
   bool NeedsNote(ChangeId change, const RecordView& tombstone) const;

@@ -483,7 +483,7 @@ absl::Status StateStoreImpl::Close() {
   if (last == nullptr) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(last->engine().Flush());
   absl::MutexLock lock(&compacting_);
-  return last->index_checkpoint().Finish();
+  return last->index_checkpoint().Finish(/*is_damaged=*/!signal_->damage().ok());
 }
 
 }  // namespace

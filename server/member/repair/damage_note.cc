@@ -6,6 +6,7 @@
 #include <system_error>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -29,6 +30,13 @@ std::string NotePath(const std::string& data_dir) { return data_dir + "/" + stor
 std::string DamageNote::Token(uint64_t directory_id) const {
   return absl::StrFormat("loss-%08x", Crc32c(absl::StrCat(directory_id, " ", start, " ", what)));
 }
+
+bool IsAbsence(absl::string_view damage) {
+  return storage::IsDeviceError(absl::DataLossError(damage)) || absl::StrContains(damage, "No such file") ||
+         absl::StrContains(damage, " is missing");
+}
+
+bool MayBeOver(absl::string_view damage) { return IsAbsence(damage) || absl::StrContains(damage, "/CURRENT "); }
 
 absl::StatusOr<std::optional<DamageNote>> ReadDamageNote(const std::string& data_dir) {
   const absl::StatusOr<std::string> text = storage::ReadWhole(storage::Disk::Real(), NotePath(data_dir));

@@ -34,6 +34,11 @@ struct DamageNote {
   std::string Token(uint64_t directory_id) const;
 };
 
+// Returns true if the damage consists only in files that were not there, or whose device failed.
+bool IsAbsence(absl::string_view damage);
+// Returns true if a scrub that finds nothing ends this damage of the state.
+bool MayBeOver(absl::string_view damage);
+
 // Returns nullopt if the note is missing or garbled. The member will detect the damage again.
 absl::StatusOr<std::optional<DamageNote>> ReadDamageNote(const std::string& data_dir);
 absl::Status WriteDamageNote(storage::DataDir& dir, const DamageNote& note);

@@ -15,7 +15,7 @@ enum class RepairStep : uint8_t {
   kHandOver,  // Transfer leadership to another member.
   kRestart,   // Restart, which has a peer replace the damaged part.
   kTakeTurn,  // Restart as soon as no other voter is about to (server/cluster/healing/turns.h).
-  kHalt,      // Stop, because the only voter has no peer to repair it.
+  kHalt,      // Stop serving, because the only voter has no peer to repair it.
 };
 
 // What a member that leaves would need to come back.

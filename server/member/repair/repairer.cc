@@ -20,9 +20,22 @@ namespace {
 
 constexpr absl::Duration kRepairPoll = absl::Milliseconds(100);
 constexpr absl::Duration kFilesPoll = absl::Seconds(2);
+constexpr int kRestPerScrub = 10;
 // The election timeouts between attempts to transfer leadership. Each attempt may block writes for one timeout.
 constexpr int kTimeoutsBetweenAttempts = 2;
 constexpr absl::Duration kTimeForTurn = absl::Seconds(3);  // Members that ask at once need a few surveys to agree.
+
+const char* DamageText(bool lacks_state, bool is_last_copy) {
+  if (lacks_state) {
+    return "the state of this member is missing; unless a peer can replace it, mount it, or copy the keys out with "
+           "`keelctl get` while this process has it open";
+  }
+  if (is_last_copy) {
+    return "found damage in the state of the only voter; unless you have a recent backup, copy the keys out with "
+           "`keelctl get --consistency=s` before you restart it, because the state may not open again";
+  }
+  return "found damage in this member's data; it is not ready, and is repaired once the others can do without it";
+}
 
 }  // namespace
 
@@ -151,7 +164,7 @@ void Repairer::WatchFiles() {
   lacks_state_ = lacks_state;
   lacks_log_ = lacks_log;
   absence_ = lacks_state ? state : log;
-  member_->rollback->set_lacks_files(lacks_log || lacks_state);
+  member_->rollback->set_lacks_files(lacks_log || lacks_state || is_halted_);
   // The repair may have to wait for long, and only the state can keep the writes until then. The next look tries again.
   if (lacks_files_ && !lacks_state) data_.store->Flush().IgnoreError();
   if (!lacks_files_ && Damage().ok()) has_logged_damage_ = has_followed_ = false;
@@ -193,6 +206,16 @@ void Repairer::WatchOwnAlarm() {
   store_->Propose(Caller::Internal(), std::move(command), [](const absl::StatusOr<ApplyResult>&) {});
 }
 
+bool Repairer::IsStateBack() {
+  const absl::Time began = member_->clock->Now();
+  if (began < next_attempt_ || !MayBeOver(data_.store->damage().message())) return false;
+  const absl::Status scrubbed = data_.store->Scrub(
+      [this](size_t) { return job_.Sleep(absl::ZeroDuration()) ? absl::OkStatus() : absl::CancelledError(); });
+  const absl::Time now = member_->clock->Now();
+  next_attempt_ = now + std::max(kFilesPoll, kRestPerScrub * (now - began));
+  return scrubbed.ok();
+}
+
 bool Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status) {
   const auto is_connected = [this](raft::MemberId id) { return peers_->connected_since(id) != absl::InfiniteFuture(); };
   const bool has_failed = has_failed_;
@@ -202,17 +225,22 @@ bool Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
                           .needs_quorum = lacks_log_ || has_newcomer,
                           .holds_newcomer_back = lacks_state_ && has_donor_ && has_newcomer};
   const RepairStep step = NextRepairStep(status.core, has_failed, is_connected, has_followed_, needs);
-  // A restart would close the deleted files of the state, and with them the last copy of their keys.
-  const bool is_last_copy = step == RepairStep::kHalt && lacks_state_ && !has_failed;
-  if (!std::exchange(has_logged_damage_, true)) {
-    KEEL_LOG_ERROR(
-        lacks_state_
-            ? "the state of this member is missing; unless a peer can replace it, mount it, or copy the keys out with "
-              "`keelctl get` while this process has it open"
-            : "found damage in this member's data; it is not ready, and is repaired once the others can do without it",
-        {{"damage", std::string(damage.message())}});
+  // A restart would close the deleted files of the state, and a damaged state may not open again.
+  const bool has_damaged_state = !lacks_state_ && !data_.store->damage().ok();
+  const bool is_last_copy = step == RepairStep::kHalt && (has_damaged_state || (lacks_state_ && !has_failed));
+  if (!std::exchange(has_logged_damage_, true))
+    KEEL_LOG_ERROR(DamageText(lacks_state_, is_last_copy), {{"damage", std::string(damage.message())}});
+  if (is_last_copy) {
+    // The operator may have accepted the damage. A note that cannot be written is tried again.
+    if (has_damaged_state && !is_halted_ && (!data_.damage.is_accepted || has_failed)) {
+      member_->rollback->set_lacks_files(true);
+      is_halted_ = NoteDamage(DamageNote::Kind::kHalted).ok();
+    }
+    if (!has_damaged_state || !IsStateBack()) return false;
+    has_ended_ = true;
+    Restart();
+    return false;
   }
-  if (is_last_copy) return false;
   const absl::Time now = member_->clock->Now();
   // The former leader may be damaged too. It can leave only if it does not get the leadership back before its turn.
   const bool leads = status.core.role == raft::Role::kLeader;
@@ -232,16 +260,20 @@ bool Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
   // Keeps running if the operator has accepted the damage, so that the intact data can be read.
   if (step == RepairStep::kHalt && data_.damage.is_accepted && !has_failed) return false;
   has_ended_ = true;
-  Restart(step == RepairStep::kHalt ? DamageNote::Kind::kHalted : DamageNote::Kind::kReplaceState);
+  Restart();
   return false;
 }
 
 // Leaves a note if the state is damaged, because the next start does not read the whole state and could miss the
 // damage. Log damage needs no note, since a start reads the whole log.
-void Repairer::Restart(DamageNote::Kind kind) const {
+absl::Status Repairer::NoteDamage(DamageNote::Kind kind) const {
   const absl::Status damage = data_.store->damage();
   const DamageNote note{.kind = kind, .start = data_.identity.starts, .what = std::string(damage.message())};
-  const absl::Status noted = damage.ok() ? absl::OkStatus() : WriteDamageNote(*data_.data_dir, note);
+  return damage.ok() ? absl::OkStatus() : WriteDamageNote(*data_.data_dir, note);
+}
+
+void Repairer::Restart() const {
+  const absl::Status noted = NoteDamage(DamageNote::Kind::kReplaceState);
   options_.end(noted.ok() ? RestartRequest() : noted);
 }
 

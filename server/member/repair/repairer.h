@@ -46,7 +46,7 @@ class Repairer {
   // Restarts the member, which keeps its data. Called when the leader of `term` lacks what this member knows.
   void RefuseLeaderOf(raft::Term term, const absl::Status& why) const;
   // Restarts the member, and tells that start about any damage of the state.
-  void Restart(DamageNote::Kind kind = DamageNote::Kind::kReplaceState) const;
+  void Restart() const;
 
   // Returns false if the log is gone, and then has the job look at the files at once. It may be called before Start().
   bool KeepsWrites();
@@ -66,12 +66,15 @@ class Repairer {
 
  private:
   absl::Status Damage() const;
+  absl::Status NoteDamage(DamageNote::Kind kind) const;
   void AddMetrics();
   absl::Duration Step();
   void RecordPeers();
   void WatchFiles();
   void WatchAbstention(const raft::CoreStatus& status);
   void WatchOwnAlarm();
+  // Returns true if files of the state could not be read, and a scrub now finds them sound. It may block for long.
+  bool IsStateBack();
   // Returns the new value of awaits_turn().
   bool Repair(const absl::Status& damage, const raft::NodeStatus& status);
 
@@ -100,8 +103,10 @@ class Repairer {
   bool has_logged_damage_ = false;
   bool has_followed_ = false;  // As in NextRepairStep().
   bool has_led_ = false;       // The member was the leader at the last step of the repair.
+  bool is_halted_ = false;     // The only voter has noted its damaged state, and stays up for reads.
   bool has_ended_ = false;
-  absl::Time next_attempt_ = absl::InfinitePast();  // When to retry a leadership transfer or disarming the alarm.
+  absl::Time next_attempt_ =
+      absl::InfinitePast();  // When to retry a leadership transfer, a scrub or disarming the alarm.
 
   Job job_{"repair", [this] { return Step(); }};
 };

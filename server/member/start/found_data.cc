@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 #include <algorithm>
 #include <utility>
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/check.h"
@@ -42,12 +41,6 @@ std::string MountsOf(const std::string& data_dir) {
       absl::StrAppend(&mounts, name, file.st_dev, ":", file.st_ino);
   }
   return mounts;
-}
-
-// Returns true if the damage consists only in files that were not there, or whose device failed.
-bool IsAbsence(absl::string_view damage) {
-  return storage::IsDeviceError(absl::DataLossError(damage)) || absl::StrContains(damage, "No such file") ||
-         absl::StrContains(damage, " is missing");
 }
 
 // With its ids a member that cannot use its files answers its peers, which then do not recover without it.
@@ -297,8 +290,7 @@ absl::Status FoundData::HeedNote() {
     KEEL_RETURN_IF_ERROR(WriteDamageNote(*member_->data_dir, *note_));
   }
   if (!note_.has_value() || note_->kind == DamageNote::Kind::kAbstaining) return absl::OkStatus();
-  const bool may_be_over = IsAbsence(note_->what) || absl::StrContains(note_->what, "/CURRENT ");
-  if (may_be_over && store->damage().ok() && store->Scrub([](size_t) { return absl::OkStatus(); }).ok()) {
+  if (MayBeOver(note_->what) && store->damage().ok() && store->Scrub([](size_t) { return absl::OkStatus(); }).ok()) {
     KEEL_LOG_WARN("files that could not be read are back, and sound", {{"damage", note_->what}});
     note_.reset();
     return RemoveDamageNote(config_.data_dir);

@@ -49,8 +49,8 @@ absl::Status RollbackGate::Check(const RequestTerms& terms, const storage::State
     return absl::UnavailableError("keel: the cluster needs a quorum to complete its restore or recovery");
   if (lacks_files_ && needs.kind == Needs::Kind::kChange && (terms.uses_live_data || may_grant_lease))
     return absl::UnavailableError(
-        "keel: this member takes no writes while its log or state is missing; ask another one, or run `keelctl "
-        "doctor`");
+        "keel: this member takes no writes while its log or state is missing or damaged; ask another one, or run "
+        "`keelctl doctor`");
   if (!ConcernsLock(needs)) return absl::OkStatus();
   const joining::Rollback last = LayoutOf(state).rollback();
   if (HasEndedFence(needs, state, last))

@@ -20,7 +20,7 @@ class RollbackGate {
   bool is_due() const { return is_due_; }
   // A member whose log is gone takes no writes, because it cannot tell whether the others still store them. Neither
   // does one whose state is gone, because the next flush would end the process, which may have the last copy of the
-  // keys.
+  // keys. The same holds for an only voter whose state is damaged.
   void set_lacks_files(bool lacks_files) { lacks_files_ = lacks_files; }
   bool lacks_files() const { return lacks_files_; }
 

@@ -306,18 +306,23 @@ TEST_F(RepairTest, ASingleMemberChangesNothingUntilTheOverrideWhichCountsOnce) {
   EXPECT_EQ(Count(0, "before-"), 2);
 }
 
-TEST_F(RepairTest, ASingleMemberWithADamagedTableHaltsAndKeepsItsState) {
+TEST_F(RepairTest, ASingleMemberWithADamagedTableKeepsItsSoundKeysReadable) {
   StartWithData(1);
   Flip(File(0, ".sst"), "value-7");
   EXPECT_EQ(Keelctl("scrub").exit_code, 1);
-  ASSERT_EQ(ExitCode(0), 1);
-  Flip(File(0, ".sst"), "walue-7");  // Flip the bit back, as after a transient device fault.
+  ASSERT_TRUE(Logs(0, "copy the keys out"));
+  ASSERT_TRUE(Eventually([&] { return std::filesystem::exists(cluster_->data_dir(0) + "/DAMAGE"); }));
+  EXPECT_EQ(Count(0, "k2"), 11);
+  EXPECT_TRUE(absl::StrContains(
+      tools::RunCommand({.argv = {KEELCTL_PATH, "--endpoints", cluster_->endpoints(), "put", "k", "v"}})->err,
+      "takes no writes"));
+  Stop(0);
   Start(0);
   ASSERT_EQ(ExitCode(0), 1);
   AcceptLoss(0);
   Start(0);
   WaitHealthy();
-  EXPECT_EQ(Count(0, "k"), kKeys);
+  EXPECT_EQ(Count(0, "k2"), 11);
 }
 
 }  // namespace
