@@ -43,7 +43,7 @@ class StartRules {
       : now_(now), own_(now.own), flags_(now.flags), survey_(survey), fellows_(now.own, survey) {}
 
   Decision Apply() const {
-    if (own_.state() == Standing::UNREADABLE) return {kWait, TroubleOf(own_) + "; its log names the cause"};
+    if (own_.state() == Standing::UNREADABLE) return Unreadable();
     if (own_.cluster_id() == 0) return Empty();
     for (const auto rule :
          {&StartRules::Drill, &StartRules::Misnamed, &StartRules::Copy, &StartRules::Foreign, &StartRules::Rivalled,
@@ -108,6 +108,13 @@ class StartRules {
   }
   std::string LossToken(const std::string& incident) const { return LossTokenOf(own_, incident); }
   bool Accepts(const std::string& token) const { return flags_.Accept(token); }
+
+  // A late volume covers the part that peers have repaired in its absence. Nobody would unmount it again.
+  Decision Unreadable() const {
+    if (now_.has_exchanged_part && HasWaited() && Leader() != nullptr && fellows_.CanElect(CanVote))
+      return {kPassOver, "another volume has taken the place of the log or the state, and the others can repair it"};
+    return {kWait, TroubleOf(own_) + "; its log names the cause"};
+  }
 
   Decision Empty() const {
     if (now_.has_had_data && !now_.record.has_left()) {

@@ -53,6 +53,8 @@ struct Situation {
   std::optional<FirstData> first_data = {};  // With --join, the others have agreed that this member forms the cluster.
   std::string last_name = {};                // The directory has last run under this name, if that differs from --name.
   std::map<uint64_t, std::string> names = {};  // With `last_name`: the members' names in the state and the log, by id.
+  bool has_exchanged_part =
+      false;  // The files count as unreadable, because another volume covers the log or the state.
   bool has_no_peers = false;
   std::string shared_address;  // A URL of this drill whose port is that of an original member.
   bool has_had_data = false;   // This process has seen a member in the directory.
@@ -72,6 +74,7 @@ struct Decision {
     kMarkCopy,      // Note that the directory is a second copy.
     kMarkOutdated,  // Note that the directory is an older copy.
     kLeave,         // Set all data aside.
+    kPassOver,      // Stop waiting for the volume of Situation::has_exchanged_part, so that peers repair the part.
     kCopyState,     // Replace the state by that of one of `donors`.
     kTakeSeat,      // Let a drill's copy of a removed member stand for a voter that is left.
     kApply,         // Form or join a cluster by the rules of Applicant.

@@ -119,6 +119,7 @@ void FoundData::Close() {
 absl::Status FoundData::Look() {
   if (MountsOf(config_.data_dir) != mounts_) borrowed_.clear();
   salvage_ = {};
+  has_older_state_ = false;
   // A sound state stays open, because opening it may take long, and a peer may be copying it.
   if (found_.own.state() != Standing::SOUND || MountsOf(config_.data_dir) != mounts_) Close();
   found_ = {.has_had_data = found_.has_had_data};
@@ -209,10 +210,19 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
   if (is_empty) advice = FindPendingMount({dir, dir + "/state", dir + "/log", config_.wal_dir});
   if (own.log() == Standing::MISSING) advice = FindPendingMount({dir + "/log"});
   const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
-  const FoundOnVolumes found{own, member_->identity.starts, log_end, config_.has_run, member_->identity.name};
+  const FoundOnVolumes found{own,
+                             member_->identity.starts,
+                             log_end,
+                             config_.has_run,
+                             member_->identity.name,
+                             has_older_state_,
+                             replaces_parts_};
   if (note.has_value() && !advice.has_value()) {
-    advice = FindWrongVolume(config_, *note, found);
-    if (advice.has_value() && config_.has_run) NoteExchange(config_, *note);
+    if (const std::optional<WrongVolume> wrong = FindWrongVolume(config_, *note, found); wrong.has_value()) {
+      advice = wrong->advice;
+      found_.has_exchanged_part = wrong->is_replaceable;
+      if (config_.has_run) NoteExchange(config_, *note);
+    }
     if (IsFellowsDirectory(config_, *note, found)) own.set_directory_of(found.name);
   }
   if (note.has_value() && !advice.has_value() && is_empty && (note->has_served || !config_.join.empty()) &&
@@ -310,6 +320,7 @@ absl::Status FoundData::LookAtLog() {
     found_.own.set_state(Standing::MISSING);
     AddDamage(absl::StrCat("the current state is missing: ", member_->data_dir->state_dir(), " ends with entry ",
                            store->applied().index, ", and the log begins after entry ", facts.start.index.value()));
+    has_older_state_ = store->bootstrapped();
     donor_.Withdraw();
     member_->store.reset();
     KEEL_ASSIGN_OR_RETURN(found, storage::DiagnoseLog(disk, LogOptions()));

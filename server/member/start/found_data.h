@@ -39,6 +39,9 @@ class FoundData {
   // The next Look() uses these entries of the member `lender` to read on behind the damage in the log.
   void AddBorrowed(uint64_t lender, const storage::LogRun& run) { borrowed_[{run.before, lender}] = run; }
 
+  // The next Look() takes a log or a state on another volume for an older or a missing one.
+  void PassOverExchange() { replaces_parts_ = true; }
+
   absl::Status ReplaceState(const std::string& checkpoint);
   absl::Status Leave();
   absl::Status TakeSeat();  // REQUIRES: the directory is a drill's copy, and has a state.
@@ -84,6 +87,8 @@ class FoundData {
   Situation found_;
   StartDamage handled_;
   bool has_found_room_ = false;
+  bool has_older_state_ = false;  // These two are as in FoundOnVolumes.
+  bool replaces_parts_ = false;
 };
 
 }  // namespace keel::server

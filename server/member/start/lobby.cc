@@ -222,6 +222,10 @@ class Lobby {
         KEEL_LOG_WARN("joining anew", {{"reason", decision.reason}});
         observes_from_ = Clock::Real().Now() + kPeriodsBeforeObserving * config_.stabilization_time;
         return data_.Leave();
+      case kPassOver:
+        KEEL_LOG_WARN(decision.reason, {{"damage", situation.damage}});
+        data_.PassOverExchange();
+        break;
       case kCopyState:
         return CopyState(decision, situation, survey);
       case kTakeSeat:

@@ -230,13 +230,13 @@ bool IsFellowsDirectory(const Config& config, const VolumeNote& note, const Foun
          (note.members.contains(found.name) || (found.own.cluster_id() == note.cluster_id && found.starts > 0));
 }
 
-std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found) {
+std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found) {
   using joining::Standing;
   const std::string or_else = absl::StrCat(", or remove ", note.path, " to go on without what this member had");
   const bool is_same = found.own.directory_id() == note.directory_id;
   if (IsFellowsDirectory(config, note, found)) {
-    return absl::StrCat(MisnamedText(config.name, found.name),
-                        ". To let the members exchange their directories, remove ", note.path);
+    return WrongVolume{absl::StrCat(MisnamedText(config.name, found.name),
+                                    ". To let the members exchange their directories, remove ", note.path)};
   }
   // A fresh restore has never been started, and is the operator's will.
   const bool is_foreign = !is_same && found.starts > 0;
@@ -252,15 +252,22 @@ std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNot
     if (!now.has_value()) continue;
     const VolumePlace& noted = note.places[i];
     if (LacksMount(noted, *now))
-      return absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it", or_else);
+      return WrongVolume{absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it", or_else)};
+    // An empty volume is a slip that the operator will undo.
+    const bool is_replaceable = (i == 1 && is_older[i]) || (i == 2 && found.has_older_state);
+    if (is_replaceable && found.replaces_parts) continue;
     const bool has_moved = now->within != noted.within || now->mounts > std::max<size_t>(noted.mounts, 1);
     const bool is_exchanged = has_moved || now->file_system != noted.file_system;
     if (is_older[i] && (is_exchanged || ((found.has_run || note.was_exchanged) && now->inode != noted.inode)))
-      return absl::StrCat(part, " has been mounted over or exchanged, and is an older copy or damaged; undo that",
-                          or_else);
+      return WrongVolume{
+          absl::StrCat(part, " has been mounted over or exchanged, and is an older copy or damaged; undo that",
+                       or_else),
+          is_replaceable};
     // An empty volume in the very same place is a replaced disk.
     if (is_absent[i] && now->mounts > 0 && (is_foreign ? is_exchanged : has_moved))
-      return absl::StrCat(part, " is on another volume now, which lacks this member's files; unmount it", or_else);
+      return WrongVolume{
+          absl::StrCat(part, " is on another volume now, which lacks this member's latest files; unmount it", or_else),
+          is_replaceable};
   }
   return std::nullopt;
 }

@@ -80,13 +80,20 @@ struct FoundOnVolumes {
   const joining::Standing& own;  // Its directory id is zero if the directory is empty.
   uint64_t starts = 0;
   uint64_t log_end = 0;
-  bool has_run = false;   // This process has written the note.
-  std::string name = {};  // The directory was made for the member of this name.
+  bool has_run = false;          // This process has written the note.
+  std::string name = {};         // The directory was made for the member of this name.
+  bool has_older_state = false;  // The state opens, but the log no longer goes on from it.
+  bool replaces_parts = false;   // Peers will replace the log or the state, on whichever volume that now is.
+};
+
+struct WrongVolume {
+  std::string advice;
+  bool is_replaceable = false;  // A volume with older files has taken the place of the log or the state alone.
 };
 
 // Returns true if the directory is that of another member of the note's cluster. It would take this member's note.
 bool IsFellowsDirectory(const Config& config, const VolumeNote& note, const FoundOnVolumes& found);
-// Returns advice for the operator if the volumes are not those of the note, and lack something that the member had.
-std::optional<std::string> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found);
+// Finds a volume that is not that of the note, and lacks something that the member had.
+std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNote& note, const FoundOnVolumes& found);
 
 }  // namespace keel::server

@@ -157,6 +157,20 @@ class PassingFaultTest(OutageCase):
             self.launch(a)
             self.assertTrue(self.has(a, key))
 
+    def test_a_log_that_returns_after_its_repair_needs_no_command(self):
+        a, b, _ = self.launch(*self.static(3, "--wal-dir={name}.wal"))
+        a.stop()
+        os.rename(f"{a.name}.wal", "late")
+        os.mkdir(f"{a.name}.wal")
+        self.put(*self.launch(a))
+        a.pause()
+        os.rename(f"{a.name}.wal", "covered")
+        os.rename("late", f"{a.name}.wal")
+        a.resume()
+        self.wait(lambda: a.log().count("has been repaired") == 2)
+        kill(b)
+        self.assertTrue(self.has(a))
+
     def test_an_archive_that_is_exchanged_for_an_older_one_gets_a_new_base(self):
         def archive(key):
             revision = a.call("kv/put", key=b64(key))["header"]["revision"]
