@@ -32,10 +32,12 @@ namespace {
 
 using joining::Standing;
 
+constexpr int kLooksMax = 4;
+
 // The result changes when a volume is mounted, or a directory is exchanged.
 std::string MountsOf(const std::string& data_dir) {
   std::string mounts;
-  for (const char* const name : {storage::kDirLockName, storage::kIdentityName, "state"}) {
+  for (const char* const name : {storage::kDirLockName, storage::kIdentityName, "state", "log"}) {
     struct stat file {};
     if (::stat((data_dir + "/" + name).c_str(), &file) == 0)
       absl::StrAppend(&mounts, name, file.st_dev, ":", file.st_ino);
@@ -117,6 +119,16 @@ void FoundData::Close() {
 }
 
 absl::Status FoundData::Look() {
+  // A volume that arrives during a look would pass for one that is mounted, and lacks the files.
+  for (int looks = 1;; ++looks) {
+    const std::string mounts = MountsOf(config_.data_dir);
+    absl::Status looked = LookOnce();
+    if (!looked.ok() || found_.damage.empty() || MountsOf(config_.data_dir) == mounts || looks == kLooksMax)
+      return looked;
+  }
+}
+
+absl::Status FoundData::LookOnce() {
   if (MountsOf(config_.data_dir) != mounts_) borrowed_.clear();
   salvage_ = {};
   has_older_state_ = false;

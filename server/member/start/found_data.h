@@ -50,6 +50,7 @@ class FoundData {
   absl::StatusOr<Bootstrapped> Open(const Decision& decision);
 
  private:
+  absl::Status LookOnce();
   absl::Status LookAtFiles(const std::optional<VolumeNote>& note);
   // Returns true if the member must wait for a mount, and then describes it as one that cannot use its files.
   bool AwaitsVolume(const std::optional<VolumeNote>& note);
