@@ -15,6 +15,12 @@
 namespace keel::server {
 namespace {
 
+// The limit on clients' requests must not keep a member from starting, or leases from expiring.
+bool IsMembersOwn(const command::Command& command) {
+  return command.has_member_attributes() || command.has_lease_expire() || command.has_lease_checkpoint() ||
+         command.has_alarm();
+}
+
 // Waiting calls live in shards by request id, so that the RPC threads and the apply thread rarely meet. Deadlines are
 // found by a scan of a shard whose earliest one has passed: calls nearly always end long before, so a heap would be
 // full of the dead, while a scan happens about once per request timeout.
@@ -35,7 +41,7 @@ class ProposerImpl final : public Proposer {
     const uint64_t id = next_id_.fetch_add(1, std::memory_order_relaxed);
     command.set_request_id(id);
     std::string bytes = command.SerializeAsString();
-    if (bytes.size() > options_.request_bytes_max) {
+    if (bytes.size() > options_.request_bytes_max && !IsMembersOwn(command)) {
       done(errors::kRequestTooLarge());
       return;
     }

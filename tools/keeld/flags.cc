@@ -9,6 +9,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "base/did_you_mean.h"
@@ -253,8 +254,10 @@ absl::Status ApplyFile(const std::string& path, CommandLine* line) {
   for (const auto& [name, value] : file->settings) {
     const Flag* const flag = FindFlag(name);
     if (!seen.insert(name).second) line->warnings.push_back(absl::StrCat(path, ": ", name, " is set more than once"));
-    if (const absl::Duration time = ReadDuration(value).value_or(absl::ZeroDuration());
-        flag->kind == FlagKind::kDuration && time > absl::ZeroDuration() && time < absl::Milliseconds(1)) {
+    const absl::Duration time = ReadDuration(value).value_or(absl::ZeroDuration());
+    int bytes = 0;
+    if ((flag->kind == FlagKind::kDuration && time > absl::ZeroDuration() && time < absl::Milliseconds(1)) ||
+        (absl::StrContains(name, "-bytes") && absl::SimpleAtoi(value, &bytes) && bytes > 0 && bytes < 1024)) {
       line->warnings.push_back(absl::StrCat(path, ": ", name, " is only ", value, "; its unit may be missing"));
     }
     if (flag->kind == FlagKind::kBool && !ReadBool(value).has_value()) {

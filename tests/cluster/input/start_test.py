@@ -90,10 +90,13 @@ class Start(Case):
     def test_check_names_settings_that_do_not_work_as_written(self):
         server = Server(self)
         lines = [f"{name}: {server.fill(value)}" for name, value in server.settings.items()]
-        write("keel.yaml", "\n".join([*lines, "archive-retention: 0", "archive-retention: 1h", "scrub-interval: 24"]))
+        write("keel.yaml", "\n".join([*lines, "archive-retention: 0", "archive-retention: 1h", "scrub-interval: 24", "quota-backend-bytes: 8"]))
         text = run(server.argv()[0], "--config-file=keel.yaml", "--archive-retention=0", "--check").text
-        for warning in "archive-retention is set more than once", "scrub-interval is only 24ns", "--archive-retention is ignored":
+        for warning in "archive-retention is set more than once", "scrub-interval is only 24ns", "bytes is only 8", "--archive-retention is ignored":
             self.assertIn(warning, text)
+
+    def test_a_tiny_limit_on_requests_holds_only_clients_back(self):
+        self.assertIn("request is too large", Server(self).up("--max-request-bytes=10").ctl("put", "key", "value").text)
 
     def test_check_knows_what_peers_demand(self):
         certify("ca", AUTHORITY, by="ca")
