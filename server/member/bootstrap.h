@@ -36,6 +36,7 @@ struct StartDamage {
   std::optional<DamageNote> doubt;  // If set, the member must not vote until this damage is repaired.
   bool is_repaired = false;         // Damage was repaired before the member began to run.
   bool is_accepted = false;         // The operator has accepted the damage with --accept-data-loss.
+  bool keeps_damaged_state = false;  // That damage includes the state, which is then no copy for a peer.
   bool has_new_state = false;       // The state was copied from a peer.
   bool has_dropped_fork = false;    // The member has given up entries that it had committed.
 };

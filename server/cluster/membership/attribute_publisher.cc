@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/synchronization/mutex.h"
+#include "base/errors.h"
 #include "base/log.h"
 #include "base/run_queue.h"
 
@@ -42,7 +43,9 @@ class AttributePublisherImpl final : public AttributePublisher {
 
   void OnResult(const absl::StatusOr<ApplyResult>& result) {
     if (result.ok()) return result->status.ok() ? published_() : refused_(result->status);
-    KEEL_LOG_WARN("failed to publish local member to cluster through raft", {{"error", result.status()}});
+    // A member whose apply has stopped may stay up for reads.
+    if (!std::exchange(has_stopped_, result.status() == errors::kStopped()))
+      KEEL_LOG_WARN("failed to publish local member to cluster through raft", {{"error", result.status()}});
     queue_->RunAfter(options_.retry_after, [this] { Attempt(); });
   }
 
@@ -51,6 +54,7 @@ class AttributePublisherImpl final : public AttributePublisher {
   const Clock& clock_;
   const std::function<void()> published_;
   const std::function<void(absl::Status)> refused_;
+  bool has_stopped_ = false;
   // Shared with the answer, which may come after the end.
   const std::shared_ptr<RunQueue> queue_ = std::make_shared<RunQueue>("publish");
 };

@@ -17,7 +17,7 @@ struct DamageNote {
   enum class Kind : uint8_t {
     kAbstaining,    // The member must not vote until a leader repairs it. The note only records why.
     kReplaceState,  // The state is damaged, and awaits a peer's.
-    kHalted,        // The only voter's state is damaged. It starts only with --accept-data-loss.
+    kHalted,        // Versions before 0.4 write this in place of kReplaceState on an only voter.
     kForgotten,     // A peer has shown that the directory is an outdated copy.
   };
   Kind kind = Kind::kAbstaining;

@@ -20,7 +20,7 @@ enum class RepairStep : uint8_t {
 
 // What a member that leaves would need to come back.
 struct RepairNeeds {
-  bool lacks_donor = false;          // Its state is gone, and no peer has a sound one.
+  bool lacks_donor = false;          // Its state is gone or damaged, and no peer has a sound one.
   bool needs_quorum = false;         // Its log is gone, or a new voter is about to make a quorum without it possible.
   bool holds_newcomer_back = false;  // The member has lost its state, so it can send a new member no snapshot.
 };

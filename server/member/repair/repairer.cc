@@ -159,7 +159,7 @@ void Repairer::WatchFiles() {
   if (!lacks_log) refusal.Update(log);
   if (!has_unusable_files_.exchange(!refusal.ok()) && !refusal.ok())
     KEEL_LOG_WARN("this member cannot open its own files; mend that before its next start", {{"error", refusal}});
-  if (!lacks_state) has_donor_ = false;
+  if (!lacks_state && data_.store->damage().ok()) has_donor_ = false;
   lacks_files_ = lacks_state ? lacks_state_.load() : lacks_log && lacks_log_;
   lacks_state_ = lacks_state;
   lacks_log_ = lacks_log;
@@ -180,6 +180,7 @@ void Repairer::RecordPeers() {
 void Repairer::WatchAbstention(const raft::CoreStatus& status) {
   if (status.abstains || !member_->HasCaughtUp()) return;
   RemoveDamageNote(data_.data_dir->path()).IgnoreError();  // If this fails, the next start removes the note.
+  has_noted_damage_ = false;
   LogRepair(data_.data_dir->path(), data_.damage.doubt->what);
   repaired_at_ = absl::ToUnixSeconds(absl::Now());
   awaits_repair_ = false;
@@ -208,11 +209,11 @@ void Repairer::WatchOwnAlarm() {
 
 bool Repairer::IsStateBack() {
   const absl::Time began = member_->clock->Now();
-  if (began < next_attempt_ || !MayBeOver(data_.store->damage().message())) return false;
+  if (began < next_scrub_ || !MayBeOver(data_.store->damage().message())) return false;
   const absl::Status scrubbed = data_.store->Scrub(
       [this](size_t) { return job_.Sleep(absl::ZeroDuration()) ? absl::OkStatus() : absl::CancelledError(); });
   const absl::Time now = member_->clock->Now();
-  next_attempt_ = now + std::max(kFilesPoll, kRestPerScrub * (now - began));
+  next_scrub_ = now + std::max(kFilesPoll, kRestPerScrub * (now - began));
   return scrubbed.ok();
 }
 
@@ -221,24 +222,26 @@ bool Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
   const bool has_failed = has_failed_;
   has_followed_ = has_followed_ || (status.core.leader != raft::kNobody && status.core.leader != status.core.id);
   const bool has_newcomer = std::ranges::any_of(data_.store->members(), &storage::MemberRecord::awaits_vote);
-  const RepairNeeds needs{.lacks_donor = lacks_state_ && !has_donor_,
+  const bool has_damaged_state = !lacks_state_ && !data_.store->damage().ok();
+  const bool is_accepted =
+      (has_damaged_state ? data_.damage.keeps_damaged_state : data_.damage.is_accepted) && !has_failed;
+  // A start does not read the whole state, so it needs the note. One that cannot be written is tried again.
+  if (has_damaged_state && !has_noted_damage_ && !is_accepted) has_noted_damage_ = NoteDamage().ok();
+  is_state_back_ = has_damaged_state && (is_state_back_ || (!has_donor_ && IsStateBack()));
+  const RepairNeeds needs{.lacks_donor = (lacks_state_ || has_damaged_state) && !has_donor_ && !is_state_back_,
                           .needs_quorum = lacks_log_ || has_newcomer,
                           .holds_newcomer_back = lacks_state_ && has_donor_ && has_newcomer};
   const RepairStep step = NextRepairStep(status.core, has_failed, is_connected, has_followed_, needs);
   // A restart would close the deleted files of the state, and a damaged state may not open again.
-  const bool has_damaged_state = !lacks_state_ && !data_.store->damage().ok();
-  const bool is_last_copy = step == RepairStep::kHalt && (has_damaged_state || (lacks_state_ && !has_failed));
+  const bool is_last_copy =
+      step == RepairStep::kHalt && (lacks_state_ ? !has_failed : has_damaged_state && !is_state_back_);
   if (!std::exchange(has_logged_damage_, true))
     KEEL_LOG_ERROR(DamageText(lacks_state_, is_last_copy), {{"damage", std::string(damage.message())}});
   if (is_last_copy) {
-    // The operator may have accepted the damage. A note that cannot be written is tried again.
-    if (has_damaged_state && !is_halted_ && (!data_.damage.is_accepted || has_failed)) {
-      member_->rollback->set_lacks_files(true);
-      is_halted_ = NoteDamage(DamageNote::Kind::kHalted).ok();
-    }
-    if (!has_damaged_state || !IsStateBack()) return false;
-    has_ended_ = true;
-    Restart();
+    is_halted_ = has_damaged_state && !is_accepted;
+    if (is_halted_) member_->rollback->set_lacks_files(true);
+    // The replay has stopped at an entry that needs a damaged value, so the state will never be newer than it is.
+    if (has_failed) member_->start_gate->Open();
     return false;
   }
   const absl::Time now = member_->clock->Now();
@@ -258,22 +261,22 @@ bool Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
   }
   if (step == RepairStep::kTakeTurn) return true;
   // Keeps running if the operator has accepted the damage, so that the intact data can be read.
-  if (step == RepairStep::kHalt && data_.damage.is_accepted && !has_failed) return false;
+  if (step == RepairStep::kHalt && is_accepted) return false;
   has_ended_ = true;
   Restart();
   return false;
 }
 
-// Leaves a note if the state is damaged, because the next start does not read the whole state and could miss the
-// damage. Log damage needs no note, since a start reads the whole log.
-absl::Status Repairer::NoteDamage(DamageNote::Kind kind) const {
+// Log damage needs no note, since a start reads the whole log.
+absl::Status Repairer::NoteDamage() const {
   const absl::Status damage = data_.store->damage();
-  const DamageNote note{.kind = kind, .start = data_.identity.starts, .what = std::string(damage.message())};
+  const DamageNote note{
+      .kind = DamageNote::Kind::kReplaceState, .start = data_.identity.starts, .what = std::string(damage.message())};
   return damage.ok() ? absl::OkStatus() : WriteDamageNote(*data_.data_dir, note);
 }
 
 void Repairer::Restart() const {
-  const absl::Status noted = NoteDamage(DamageNote::Kind::kReplaceState);
+  const absl::Status noted = NoteDamage();
   options_.end(noted.ok() ? RestartRequest() : noted);
 }
 

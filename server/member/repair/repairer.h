@@ -52,13 +52,13 @@ class Repairer {
   bool KeepsWrites();
 
   // Returns true if the member would restart for a repair now, but must first agree on its turn with the others.
-  bool awaits_turn() const { return awaits_turn_; }
+  bool awaits_turn() const { return awaits_turn_ && (!NeedsDonor() || has_donor_ || is_state_back_); }
 
   // Returns true if the last look has missed a file of the state.
   bool lacks_state() const { return lacks_state_; }
-  // Returns true once that has lasted for so long that each peer has looked at its own files too. The member then keeps
-  // running, and so keeps the deleted files open, until a survey finds a peer with a sound state.
-  bool NeedsDonor() const { return lacks_state_ && lacks_files_; }
+  // Returns true once that has lasted for so long that each peer has looked at its own files too, or if the state is
+  // damaged. The member then keeps running, and so keeps its state open, until a survey finds a peer with a sound one.
+  bool NeedsDonor() const { return lacks_state_ ? lacks_files_.load() : !data_.store->damage().ok(); }
   void set_has_donor(bool has_donor) { has_donor_ = has_donor; }
 
   // Returns the reason why the member is not ready, or OK.
@@ -66,7 +66,7 @@ class Repairer {
 
  private:
   absl::Status Damage() const;
-  absl::Status NoteDamage(DamageNote::Kind kind) const;
+  absl::Status NoteDamage() const;
   void AddMetrics();
   absl::Duration Step();
   void RecordPeers();
@@ -90,6 +90,7 @@ class Repairer {
   std::atomic<bool> lacks_state_ = false;
   std::atomic<bool> has_unusable_files_ = false;  // The system has refused the last look at a file.
   std::atomic<bool> has_donor_ = false;
+  std::atomic<bool> is_state_back_ = false;  // As in IsStateBack().
   std::atomic<bool> awaits_turn_ = false;
   std::atomic<bool> has_missed_log_ = false;  // KeepsWrites() has failed since the job's last step.
   std::atomic<int64_t> repaired_at_ = 0;      // In Unix seconds.
@@ -103,10 +104,11 @@ class Repairer {
   bool has_logged_damage_ = false;
   bool has_followed_ = false;  // As in NextRepairStep().
   bool has_led_ = false;       // The member was the leader at the last step of the repair.
-  bool is_halted_ = false;     // The only voter has noted its damaged state, and stays up for reads.
+  bool has_noted_damage_ = false;
+  absl::Time next_scrub_ = absl::InfinitePast();
+  bool is_halted_ = false;  // The only voter has a damaged state, and stays up for reads.
   bool has_ended_ = false;
-  absl::Time next_attempt_ =
-      absl::InfinitePast();  // When to retry a leadership transfer, a scrub or disarming the alarm.
+  absl::Time next_attempt_ = absl::InfinitePast();  // When to retry a leadership transfer or disarming the alarm.
 
   Job job_{"repair", [this] { return Step(); }};
 };

@@ -561,6 +561,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   member_->join_file = join_file_;
   member_->damage = handled_;
   member_->damage.is_accepted = decision.accepts_loss;
+  member_->damage.keeps_damaged_state = decision.accepts_loss && found_.own.state() == Standing::DOUBTFUL;
   member_->is_forced = decision.step == Decision::Step::kRecover;
   if (decision.drops_fork) {
     AddDamage(decision.reason);

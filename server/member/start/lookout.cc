@@ -120,7 +120,7 @@ joining::Standing Lookout::DescribeData() const {
   *own.mutable_ancestry() = data_.ancestry->Get();
   if (parts_.member->HasCaughtUp())
     own.set_serves_since(own.rollback_index() == serves_after_ ? serves_since_ : looked_at_);
-  if (!data_.store->damage().ok()) own.set_state(joining::Standing::DOUBTFUL);
+  if (!data_.store->damage().ok() || data_.damage.keeps_damaged_state) own.set_state(joining::Standing::DOUBTFUL);
   if (parts_.repairer->lacks_state()) own.set_state(joining::Standing::MISSING);
   if (own.log() != joining::Standing::SOUND) {
     if (!data_.store->bootstrapped()) own.set_state(joining::Standing::MISSING);
@@ -202,7 +202,9 @@ absl::Duration Lookout::Step() {
       std::max(0.0, absl::FDivDuration(now - rivalled_since_, absl::Milliseconds(config_.election_ms)));
   const Fellows fellows(situation.own, survey);
   LearnAddresses(fellows);
-  parts_.repairer->set_has_donor(needs_donor && !fellows.DonorsFor(situation.own).empty());
+  // An older version lends no state, but as a leader it replaces a damaged one together with the log.
+  const bool is_replaceable = !parts_.repairer->lacks_state() && fellows.Newest(IsOlderVersion) != nullptr;
+  parts_.repairer->set_has_donor(needs_donor && (is_replaceable || !fellows.DonorsFor(situation.own).empty()));
   NoteLeader(std::ranges::any_of(fellows.all(), &joining::Standing::has_leader));
 
   const Decision decision = Decide(situation, survey);

@@ -1,7 +1,10 @@
 """A token keeps the intact entries behind a damaged record that any member still holds (docs/outage.md)."""
 
+import base64
 import glob
 import os
+import pathlib
+import random
 import re
 import shutil
 
@@ -135,3 +138,56 @@ class SalvageTest(OutageCase):
         a.set(re.findall(r"--accept-data-loss=\S+", a.log())[-1])
         self.launch(a)
         self.assertTrue(self.has(a))
+
+
+class DamagedTablesTest(OutageCase):
+    def start(self, count):
+        """Returns running members that each have another one of their values damaged in a table."""
+        members = self.launch(*self.static(count, "--recover-file=token"))
+        values = [random.Random(number).randbytes(5000) for number in range(8)]
+        for number, value in enumerate(values):
+            members[0].call("kv/put", key=b64(f"k{number}"), value=base64.b64encode(value).decode())
+        self.put(members[0])
+        self.assertTrue(all(map(self.has, members)))
+        for member in members:
+            member.stop()
+        self.launch(*members)
+        for member, value in zip(members, values):
+            for table in pathlib.Path(member.name).glob("state/gen-*/*.sst"):
+                if (offset := table.read_bytes().find(value[100:120])) >= 0:
+                    with table.open("r+b") as file:
+                        file.seek(offset)
+                        file.write(bytes(20))
+        return members
+
+    def test_members_stay_up_while_no_state_is_sound_and_tokens_bring_them_back(self):
+        a, b = members = self.start(2)
+        b.pause()  # Neither may pass for a donor while it does not know of its damage.
+        self.assertIn("is damaged", a.ctl("scrub").text)
+        a.pause()
+        b.resume()
+        self.assertIn("is damaged", b.ctl("scrub").text)
+        a.resume()
+        self.wait(lambda: all(os.path.exists(f"{member.name}/DAMAGE") for member in members))
+        self.put(a, "later")
+        for member, key in (a, "k1"), (b, "k0"):
+            self.assertIn("kvs", member.call("kv/range", key=b64(key), serializable=True))
+            self.assertNotIn("restarting the member", member.log())
+        for member in members:
+            member.stop()
+        for member in members:
+            member.launch()
+        for outcome in "and ask for the next step", "That loses":
+            write("token", self.advice(rf"--with-log.* write (\S+) into token of \S+ to let[^.]*\)[,.] {outcome}", *members)[1])
+        self.assertTrue(all(self.has(member, "later") for member in members))
+
+    def test_a_single_member_serves_reads_although_its_log_needs_a_damaged_value(self):
+        (a,) = self.start(1)
+        compare = [{"key": b64("k0"), "target": "VALUE", "value": ""}]
+        self.assertNotIn("header", a.call("kv/txn", compare=compare, failure=[{"request_put": {"key": b64("never")}}]))
+        self.advice("no other member can repair it", a)
+        a.stop()
+        self.refuses(a, "--accept-data-loss=")
+        a.set(re.findall(r"--accept-data-loss=\S+", a.log())[-1])
+        a.launch()
+        self.wait(lambda: b"kept" in a.ctl("get", "kept", "--consistency=s").stdout)

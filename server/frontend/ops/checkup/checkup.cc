@@ -161,6 +161,10 @@ class Examination {
             page.Sum("etcd_server_has_leader") > 0
                 ? "wait: the leader is repairing it"
                 : "follow the finding on recovery (docs/outage.md)");
+      } else if (page.Sum("keel_member_damaged") > 0 && facts_.members.size() == 1) {
+        Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
+            "no other member can repair it. Put any missing files back. Otherwise copy the keys out with `keelctl get "
+            "--consistency=s`, and then restart it; its last log line says what each way out keeps (docs/outage.md)");
       } else if (page.Sum("keel_member_damaged") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
             "it repairs itself once the other members form a quorum and one of them is sound, and takes no writes while "
