@@ -21,9 +21,12 @@ bool ClaimsMemberOf(const joining::Standing& lister, const Fellows& side) {
 // The other side may have removed that member before its recovery, without its knowledge. Without --join only the
 // member itself remembers the recovery, so those that it has added since could not stop with it.
 bool HasRecoveredFrom(const joining::Standing& member, const joining::Standing& other) {
+  // Each of two recoveries from one founding was meant to replace the other member.
+  const bool is_sibling = IsOnlyVoter(other) && member.has_recovery() && other.has_recovery() &&
+                          member.recovery().founding_id() == other.recovery().founding_id();
   return member.founding_id() != other.founding_id() &&
          (absl::c_linear_search(member.former_foundings(), other.founding_id()) ||
-          (IsOnlyVoter(member) && HasGivenUp(member, other)));
+          (IsOnlyVoter(member) && (HasGivenUp(member, other) || is_sibling)));
 }
 
 }  // namespace

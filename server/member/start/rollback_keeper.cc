@@ -8,6 +8,7 @@
 #include "server/recipes/holders/queue_locks.h"
 #include "server/store/apply/migration_state.h"
 #include "server/store/apply/rollback.h"
+#include "server/upkeep/archive/file_facts.h"
 
 namespace keel::server {
 namespace {
@@ -24,12 +25,16 @@ constexpr absl::Duration kIdleSessionTtlMax = absl::Minutes(3);
 // At this rate revisions stay below 10^14 until 2056. Clients in Lua print larger numbers inexactly.
 constexpr absl::Time kRevisionEpoch = absl::FromUnixSeconds(1'735'689'600);
 constexpr absl::Duration kTimePerRevision = absl::Microseconds(10);
+// An archive shows a rollback only by its skip. The side that was given up may have gone a little further than is
+// known.
+constexpr int64_t kSkipMin = 2 * archive::kSkippedRevisionsMin;
 constexpr int64_t kSkipWithoutClock = 1'000'000'000;
 
 // Only the clock also passes the revisions of a cluster that was restored from the same backup before.
 int64_t UnusedRevision(int64_t current) {
   const int64_t by_clock = (absl::Now() - kRevisionEpoch) / kTimePerRevision;
-  return by_clock > current ? by_clock : current + kSkipWithoutClock;
+  if (by_clock + archive::kClockSkewMax / kTimePerRevision < current) return current + kSkipWithoutClock;
+  return std::max(by_clock, current + kSkipMin);
 }
 
 // The locks and sessions that are left are the only evidence that lost ones had longer TTLs than the default.

@@ -192,8 +192,13 @@ class ArchivesTest(OutageCase):
             for member in b, c:
                 member.launch()
                 self.says(member, "has a recovery or a restore from after this member's last run")
-            self.advice("bring back .* impossible or unwanted, restore the --archive-dir .*--recover=", b, c)
-            self.assertTrue(self.has(*self.launch(a)))
+            kill(c)
+            restart(b, self.advice(rf"impossible or unwanted, .*restore the --archive-dir .* {b.settings['name']} with (--recover=\S+)", b)[1])
+            self.ready(b)
+            self.archive(b, "other side")
+            kill(b)
+            a.launch()
+            self.says(a, "has a recovery or a restore from after this member's last run")
             kill(*members)
 
     def test_former_members_wait_for_a_restore_on_other_hosts_but_not_for_a_rehearsal(self):

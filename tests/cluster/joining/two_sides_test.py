@@ -36,6 +36,17 @@ class TwoSidesTest(OutageCase):
             self.says(member, "--accept-data-loss=")
         self.assertEqual((self.has(c), set_aside()), (True, []))
 
+    def test_the_later_of_two_recoveries_stops_when_they_meet(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(b, c)
+        self.recover(a)
+        a.pause()
+        b.launch()
+        self.recover(b)
+        a.resume()
+        self.wait(lambda: "this member stops serving" in b.log() or b.process.poll() is not None)
+        self.assertTrue(self.has(a, "recovered"))
+
     def test_a_cut_off_majority_outranks_a_token_also_after_restarts(self):
         a, b, c = self.launch(*self.members(3, *QUICK))
         a.pause()
