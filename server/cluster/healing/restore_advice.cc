@@ -138,7 +138,10 @@ void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
   const std::vector<const joining::Standing*> archivists = fellows.Archivists();
   if (const auto archivist = std::ranges::find_if(archivists, &joining::Standing::archive_has_later_history);
       archivist != archivists.end()) {
-    absl::StrAppend(&way->advice, "restore the --archive-dir of ", (*archivist)->name(), " ", kRestoreSection,
+    absl::StrAppend(&way->advice,
+                    "look for a cluster that has taken over on other hosts, and if it runs or can be started, disable "
+                    "these members. Otherwise restore the --archive-dir of ",
+                    (*archivist)->name(), " ", kRestoreSection,
                     ", which has later writes of another cluster or branch. That loses the writes which those lack, as "
                     "after the restore of an early backup. Only if `keelctl archive status` shows that you do not "
                     "want that cluster or branch, ");

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "base/status_macros.h"
 #include "server/member/joining/restore_source.h"
 #include "server/member/restore/archive_restore.h"
@@ -16,6 +17,8 @@
 
 namespace keel::server {
 namespace {
+
+constexpr absl::Duration kAwaitedPieceMax = absl::Seconds(10);  // An outage lasts at most so much longer.
 
 absl::StatusOr<archive::Catalog> ListArchive(const std::string& place, archive::Checked depth) {
   return archive::ScanArchive(place, [depth](const archive::FileName&) { return depth; });
@@ -56,7 +59,19 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
   return absl::OkStatus();
 }
 
-absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
+// The restored cluster would be a second one beside it, and would write into the same archive.
+absl::Status CheckHasStopped(const archive::History& last, const Config& config) {
+  const archive::FileList files = UsableFilesOf(last);
+  if (config.archive_dir != config.restore_from || files.empty()) return absl::OkStatus();
+  const absl::Duration age = absl::Now() - ServedTime(std::ranges::max(files, {}, archive::ServedTime));
+  if (absl::AbsDuration(age) > std::min(config.archive_interval, kAwaitedPieceMax) + archive::kUpToDate)
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the cluster ", archive::IdText(last.id),
+                   " is still writing into the archive; if it runs on other hosts, stop either it or these members"));
+}
+
+absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options, const Config& config) {
   std::error_code error;
   const bool is_bucket = archive::Location(options.file).is_bucket();
   if (!is_bucket && !std::filesystem::is_directory(options.file, error)) return RestoreSnapshot(options);
@@ -70,6 +85,7 @@ absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options) {
         "the archive holds several clusters, which `keelctl archive status` lists; taking the one that wrote last",
         {{"history", newest.selection.history}});
   }
+  if (!catalog.histories.empty()) KEEL_RETURN_IF_ERROR(CheckHasStopped(LastInUse(catalog), config));
   KEEL_ASSIGN_OR_RETURN(const RestoredFromArchive restored, RestoreFromArchive(newest));
   if (!restored.warning.empty()) KEEL_LOG_WARN(restored.warning, {{"restore-from", options.file}});
   return restored.member;
@@ -122,7 +138,7 @@ absl::Status RestoreFirstState(const Config& config, int64_t archived_revision, 
   options.archived_revision = archived_revision;
   options.identity_files = config.restore_identity;
   KEEL_ASSIGN_OR_RETURN(options.keys, LoadKeys(config.encryption));
-  const absl::StatusOr<Restored> restored = RestoreSource(options);
+  const absl::StatusOr<Restored> restored = RestoreSource(options, config);
   if (!restored.ok())
     return absl::FailedPreconditionError(absl::StrCat("--restore-from: ", restored.status().message(),
                                                       absl::StrContains(restored.status().message(), "--identity")

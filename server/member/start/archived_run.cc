@@ -19,25 +19,43 @@ namespace {
 
 // A member that gets its answer within this time does not have to refuse clients.
 constexpr std::chrono::milliseconds kQuickArchiveLook(300);
+constexpr char kIfRehearsal[] = "; if that was a rehearsal, start once without --archive-dir";
 constexpr size_t kLaterFilesReadMax = archive::kBucketReadsMax;
+
+void ReadHeaders(const archive::Location& place, std::vector<archive::ArchiveFile>* files) {
+  std::vector<archive::ArchiveFile*> unread(files->size());
+  std::ranges::transform(*files, unread.begin(), [](archive::ArchiveFile& file) { return &file; });
+  CheckFiles(place, archive::Checked::kHeader, unread).IgnoreError();  // A file that is not read is no evidence.
+}
+
+// Returns true if another copy of the directory has written the `next` files. The directory's own future would begin
+// with a base, or where its last piece has ended.
+bool AreOfTwin(const std::vector<archive::ArchiveFile>& next, const std::optional<archive::Moment>& sealed) {
+  return sealed.has_value() && !next.empty() && std::ranges::all_of(next, [&sealed](const archive::ArchiveFile& file) {
+           return file.is_usable() && !file.is_base() && file.header.first.time != sealed->time;
+         });
+}
 
 // Returns the last entry beyond `held.last_index` that the directory has archived since `started`, or zero. An earlier
 // file with such entries belongs to a branch that the directory has left knowingly.
-uint64_t FindForgottenIndex(const archive::Location& place, const archive::FileName& held, absl::Time started) {
+uint64_t FindForgottenIndex(const archive::Location& place, const archive::FileName& held, absl::Time started,
+                            const std::optional<archive::Moment>& sealed) {
   const std::string begin =
       absl::StrCat(archive::IdText(held.cluster_id), "-", archive::IdText(held.directory_id), "-");
   std::vector<archive::ArchiveFile> later;
+  std::vector<archive::ArchiveFile> next;
   for (const std::string& text : place.List(begin, held.ToString()).value_or(std::vector<std::string>())) {
     const std::optional<archive::FileName> name = archive::FileName::Parse(text);
-    if (name.has_value() && text.starts_with(begin) && name->sequence > held.sequence &&
-        name->last_index > held.last_index)
-      later.push_back({.name = *name});
+    if (!name.has_value() || !text.starts_with(begin) || name->sequence <= held.sequence) continue;
+    if (name->sequence == held.sequence + 1) next.push_back({.name = *name});
+    if (name->last_index > held.last_index) later.push_back({.name = *name});
   }
+  if (later.empty()) return 0;
+  ReadHeaders(place, &next);
+  if (AreOfTwin(next, sealed)) return 0;
   // A forgotten run goes on with the next sequence numbers, so the first files tell.
   later.resize(std::min(later.size(), kLaterFilesReadMax));
-  std::vector<archive::ArchiveFile*> unread(later.size());
-  std::ranges::transform(later, unread.begin(), [](archive::ArchiveFile& file) { return &file; });
-  CheckFiles(place, archive::Checked::kHeader, unread).IgnoreError();  // A file that is not read is no evidence.
+  ReadHeaders(place, &later);
   uint64_t index = 0;
   for (const archive::ArchiveFile& file : later) {
     if (file.is_usable() && file.header.last.time > started) index = std::max(index, file.name.last_index);
@@ -158,13 +176,15 @@ void ArchivedRun::Compare(const joining::Record& record, int64_t revision, Situa
   // A version before 0.4 has not noted its start.
   const absl::Time started =
       std::max(absl::FromUnixMicros(record.started_at()), progress.sealed.value_or(archive::Moment()).time);
-  const uint64_t forgotten = look("own", [place, held, started] { return FindForgottenIndex(place, held, started); });
+  const uint64_t forgotten = look("own", [place, held, started, sealed = progress.sealed] {
+    return FindForgottenIndex(place, held, started, sealed);
+  });
   if (forgotten != 0) {
     own.set_is_set_back(true);
     own.set_forgotten_index(forgotten);
     own.set_synced_index(std::max(own.synced_index(), forgotten));
     situation->damage = absl::StrCat("the log ends with entry ", own.last_index(),
-                                     ", but the member has archived entry ", forgotten, " in ", place);
+                                     ", but the member has archived entry ", forgotten, " in ", place, kIfRehearsal);
     return;
   }
   // Only its own files show until when the directory has served. A recovery has the operator's consent already.
@@ -175,9 +195,8 @@ void ArchivedRun::Compare(const joining::Record& record, int64_t revision, Situa
   const uint64_t reached = look("successor", find);
   if (reached == 0) return;
   own.set_is_superseded(true);
-  situation->damage =
-      absl::StrCat(place, " has a recovery or a restore from after this member's last run, up to revision ", reached,
-                   "; if that was a rehearsal, start once without --archive-dir");
+  situation->damage = absl::StrCat(
+      place, " has a recovery or a restore from after this member's last run, up to revision ", reached, kIfRehearsal);
 }
 
 }  // namespace keel::server

@@ -201,6 +201,36 @@ class ArchivesTest(OutageCase):
             self.says(a, "has a recovery or a restore from after this member's last run")
             kill(*members)
 
+    def test_a_copy_that_writes_into_the_archive_does_not_stop_its_original(self):
+        def sequences():
+            return [name.split("-")[2] for name in glob.glob("archive/*.piece")]
+
+        original, twin = (self.static(1, "--archive-dir=archive", "--archive-interval=100ms")[0] for _ in range(2))
+        self.archive(*self.launch(original), "early")
+        self.wait(lambda: glob.glob("archive/*.base"))
+        original.pause()
+        shutil.copytree(original.name, twin.name)
+        self.launch(twin)
+        original.resume()
+        self.put(original)
+        original.stop()
+        last = max(sequences())
+        for _ in range(20):
+            self.put(twin, "rehearsal")
+        self.wait(lambda: int(max(sequences())) > int(last) + 2)
+        twin.stop()
+        self.assertTrue(self.has(*self.launch(original)))
+
+    def test_a_restore_waits_while_a_cluster_writes_into_its_archive(self):
+        live, new = (self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1)[0] for _ in range(2))
+        self.archive(*self.launch(live), "early")
+        new.set("--restore-from=archive")
+        new.launch()
+        self.says(new, "is still writing into the archive")
+        self.archive(live)
+        live.stop()
+        self.assertTrue(self.has(new))
+
     def test_former_members_wait_for_a_restore_on_other_hosts_but_not_for_a_rehearsal(self):
         old, rehearsal, new = (self.static(1, "--archive-dir=archive", "--archive-interval=100ms")[0] for _ in range(3))
         self.archive(*self.launch(old), "early")

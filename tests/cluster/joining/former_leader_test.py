@@ -122,7 +122,7 @@ class ArchiveAdviceTest(OutageCase):
             b.launch()
             if folder != "shared":
                 a.launch()
-            self.advice(f"impossible, restore the --archive-dir of {holder}", b)
+            self.advice(f"impossible.*restore the --archive-dir of {holder}", b)
             kill(a, b)
 
     def test_the_advice_names_pieces_that_have_not_reached_the_archive(self):

@@ -65,6 +65,7 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/transport/net/self_signed.cc",
       "server/transport/net/tls_context.cc",
       "server/transport/net/tls_source.cc",
+      "server/member/joining/first_state.cc",  // The time of day shows whether an archive still grows.
       "server/member/joining/join_file.cc",
       "server/member/member_tls.cc",
       "server/member/repair/repairer.cc",
