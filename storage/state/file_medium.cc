@@ -18,6 +18,7 @@
 #include "rocksdb/env.h"
 #include "storage/state/medium.h"
 #include "storage/state/rocks_engine.h"
+#include "storage/state/rocks_scrub.h"
 #include "storage/volume_pin.h"
 
 namespace keel::storage {
@@ -265,9 +266,14 @@ absl::Status SetStateAside(const std::string& dir) {
 
 absl::Status ReplaceState(const std::string& dir, const std::string& checkpoint) {
   KEEL_RETURN_IF_ERROR(ReadRocksPoint(checkpoint).status());
+  // The generation gets a new name, because a missing table that is put back later would replace one of its tables.
+  uint64_t number = 1;
+  for (const std::string& name : Disk::Real().List(dir).value_or(std::vector<std::string>()))
+    number = std::max(number, NumberInName(name, ToAbsl(kPrefix)));
+  ++number;
   KEEL_RETURN_IF_ERROR(SetStateAside(dir));
-  KEEL_RETURN_IF_ERROR(Disk::Real().Rename(checkpoint, PathOfGeneration(dir, 1)));
-  return ReplaceFile(Disk::Real(), absl::StrCat(dir, "/", kCurrentName), absl::StrCat(ToAbsl(kPrefix), "1\n"));
+  KEEL_RETURN_IF_ERROR(Disk::Real().Rename(checkpoint, PathOfGeneration(dir, number)));
+  return ReplaceFile(Disk::Real(), absl::StrCat(dir, "/", kCurrentName), absl::StrCat(ToAbsl(kPrefix), number, "\n"));
 }
 
 std::shared_ptr<StateMedium> FileMedium() {

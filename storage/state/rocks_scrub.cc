@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <map>
 #include <memory>
 #include <system_error>
 #include <utility>
@@ -161,8 +162,18 @@ absl::Status CheckFilesExist(rocksdb::DB* db) {
 }
 
 absl::Status ScrubDatabase(rocksdb::DB* db, const ScrubPace& pace) {
-  return CheckLiveFiles(db, [&pace](const std::string& path, uint64_t manifest_bytes) {
-    return path.ends_with(".sst") ? ScrubTable(path, pace) : ScrubManifest(path, manifest_bytes, pace);
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db->GetLiveFilesMetaData(&tables);
+  std::map<std::string, uint64_t> sizes;
+  for (const rocksdb::LiveFileMetaData& table : tables) sizes[db->GetName() + table.name] = table.size;
+  return CheckLiveFiles(db, [&](const std::string& path, uint64_t manifest_bytes) {
+    if (!path.ends_with(".sst")) return ScrubManifest(path, manifest_bytes, pace);
+    KEEL_RETURN_IF_ERROR(ScrubTable(path, pace));
+    // A table of another state has sound checksums too.
+    uint64_t size = 0;
+    if (!sizes.contains(path) || !db->GetEnv()->GetFileSize(path, &size).ok() || size == sizes[path])
+      return absl::OkStatus();
+    return absl::DataLossError(absl::StrCat("state: ", path, " is another table than the one that was written there"));
   });
 }
 

@@ -36,7 +36,10 @@ bool IsAbsence(absl::string_view damage) {
          absl::StrContains(damage, " is missing");
 }
 
-bool MayBeOver(absl::string_view damage) { return IsAbsence(damage) || absl::StrContains(damage, "/CURRENT "); }
+bool MayBeOver(absl::string_view damage) {
+  return IsAbsence(damage) || absl::StrContains(damage, "/CURRENT ") ||
+         absl::StrContains(damage, "block checksum mismatch");
+}
 
 absl::StatusOr<std::optional<DamageNote>> ReadDamageNote(const std::string& data_dir) {
   const absl::StatusOr<std::string> text = storage::ReadWhole(storage::Disk::Real(), NotePath(data_dir));

@@ -31,7 +31,8 @@ const char* DamageText(bool lacks_state, bool is_last_copy) {
            "`keelctl get` while this process has it open";
   }
   if (is_last_copy) {
-    return "found damage in the state of the only voter; unless you have a recent backup, copy the keys out with "
+    return "found damage in the state of the only voter; unless an observer repairs it or you have a backup, copy the "
+           "keys out with "
            "`keelctl get --consistency=s` before you restart it, because the state may not open again";
   }
   return "found damage in this member's data; it is not ready, and is repaired once the others can do without it";
@@ -209,6 +210,8 @@ void Repairer::WatchOwnAlarm() {
 
 bool Repairer::IsStateBack() {
   const absl::Time began = member_->clock->Now();
+  // The first scrub waits, because it would hold up the repair from a donor.
+  if (next_scrub_ == absl::InfinitePast()) next_scrub_ = began + 2 * kFilesPoll;
   if (began < next_scrub_ || !MayBeOver(data_.store->damage().message())) return false;
   const absl::Status scrubbed = data_.store->Scrub(
       [this](size_t) { return job_.Sleep(absl::ZeroDuration()) ? absl::OkStatus() : absl::CancelledError(); });
@@ -234,7 +237,7 @@ bool Repairer::Repair(const absl::Status& damage, const raft::NodeStatus& status
   const RepairStep step = NextRepairStep(status.core, has_failed, is_connected, has_followed_, needs);
   // A restart would close the deleted files of the state, and a damaged state may not open again.
   const bool is_last_copy =
-      step == RepairStep::kHalt && (lacks_state_ ? !has_failed : has_damaged_state && !is_state_back_);
+      step == RepairStep::kHalt && (lacks_state_ ? !has_failed : has_damaged_state && !is_state_back_ && !has_donor_);
   if (!std::exchange(has_logged_damage_, true))
     KEEL_LOG_ERROR(DamageText(lacks_state_, is_last_copy), {{"damage", std::string(damage.message())}});
   if (is_last_copy) {

@@ -73,7 +73,8 @@ class Repairer {
   void WatchFiles();
   void WatchAbstention(const raft::CoreStatus& status);
   void WatchOwnAlarm();
-  // Returns true if files of the state could not be read, and a scrub now finds them sound. It may block for long.
+  // Returns true if files of the state could not be read or had wrong bytes, and a scrub now finds them sound. It may
+  // block for long.
   bool IsStateBack();
   // Returns the new value of awaits_turn().
   bool Repair(const absl::Status& damage, const raft::NodeStatus& status);

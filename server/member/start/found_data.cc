@@ -563,6 +563,11 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
   member_->damage.is_accepted = decision.accepts_loss;
   member_->damage.keeps_damaged_state = decision.accepts_loss && found_.own.state() == Standing::DOUBTFUL;
   member_->is_forced = decision.step == Decision::Step::kRecover;
+  if (member_->damage.keeps_damaged_state && !member_->store->damage().ok()) {
+    // The look's own scrub has met the damage, which would keep the member from being ready.
+    member_->store.reset();
+    KEEL_ASSIGN_OR_RETURN(member_->store, OpenStore(dir));
+  }
   if (decision.drops_fork) {
     AddDamage(decision.reason);
     member_->damage.has_dropped_fork = true;

@@ -9,7 +9,7 @@ import re
 import shutil
 
 from harness import KEELCTL, b64, eventually, run, write
-from outage_test import OutageCase, kill, spoil_log
+from outage_test import QUICK, OutageCase, cut_tables, kill, set_aside, spoil_log
 
 
 class SalvageTest(OutageCase):
@@ -159,6 +159,40 @@ class DamagedTablesTest(OutageCase):
                         file.seek(offset)
                         file.write(bytes(20))
         return members
+
+    def test_bytes_that_are_right_again_need_no_command(self):
+        (a,) = self.start(1)
+        self.assertIn("is damaged", a.ctl("scrub").text)
+        self.says(a, "copy the keys out")
+        value = random.Random(0).randbytes(5000)
+        for table in pathlib.Path(a.name).glob("state/gen-*/*.sst"):
+            table.write_bytes(table.read_bytes().replace(value[:100] + bytes(20), value[:120]))
+        self.assertTrue(self.has(a, "k0"))
+        self.assertEqual(set_aside(), [])
+
+    def test_an_only_voter_is_repaired_from_an_observer_under_a_new_name(self):
+        a, observer = self.members(2, *QUICK, size=1)
+        self.launch(a)
+        self.put(a)
+        self.assertTrue(self.has(*self.launch(observer)))
+        a.stop()
+        self.launch(a)
+        cut_tables(a)
+        self.assertIn("is damaged", a.ctl("scrub").text)
+        self.wait(lambda: "has been repaired" in a.log())
+        self.assertTrue(self.has(a))
+        # A table that is moved back after the repair must not replace one of the new state.
+        self.assertEqual(glob.glob(f"{a.name}/state/gen-*"), [f"{a.name}/state/gen-2"])
+
+    def test_a_scrub_finds_a_sound_table_in_the_place_of_another_one(self):
+        (a,) = self.launch(*self.static(1))
+        self.put(a)
+        a.stop()
+        self.launch(a)
+        tables = sorted(glob.glob(f"{a.name}/state/gen-*/*.sst"), key=os.path.getsize)
+        shutil.copy(tables[0], "other")
+        os.rename("other", tables[-1])
+        self.assertIn("is another table", a.ctl("scrub").text)
 
     def test_members_stay_up_while_no_state_is_sound_and_tokens_bring_them_back(self):
         a, b = members = self.start(2)

@@ -169,8 +169,8 @@ class Examination {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
             "it repairs itself once the other members form a quorum and one of them is sound, and takes no writes while "
             "files are missing. If all members stay like this, put any missing files back, or else copy the keys out "
-            "with `keelctl get` before you stop any; then restart them, which stops the cluster, and ask again for the "
-            "restore that loses least (docs/outage.md)");
+            "one by one with `keelctl get` before you stop any; then restart them, which stops the cluster, and ask again "
+            "for the restore that loses least, which may need a backup (docs/outage.md)");
       } else if (page.Sum("keel_member_files_unusable") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " cannot open its own files; its log says why"),
             "mend their owner and rights, or the limit on descriptors, before you restart it");
