@@ -625,7 +625,9 @@ std::string SharedAddressText(const std::string& url) {
                       "; choose other ports, as with --address, or remove --drill to start the member itself");
 }
 
-Decision Decide(const Situation& situation, const Survey& survey) { return StartRules(situation, survey).Apply(); }
+Decision Decide(const Situation& situation, const Survey& survey) {
+  return StartRules(situation, WithoutClones(situation.own, survey)).Apply();
+}
 
 bool AsksToRecover(const Situation& situation) { return StartRules(situation, Survey()).AsksToRecover(); }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "absl/algorithm/container.h"
 #include "server/cluster/healing/known_urls.h"
+#include "server/cluster/peer/ancestry.h"
 
 namespace keel::server {
 namespace {
@@ -10,6 +11,12 @@ namespace {
 bool Claims(const joining::Standing& lister, const joining::Standing& process) {
   return absl::c_any_of(lister.members(), [&process](const joining::Standing::Member& listed) {
     return !listed.is_unlisted() && IsAt(listed, process);
+  });
+}
+
+bool IsListedWhereItRuns(const joining::Standing& lister, const joining::Standing& process) {
+  return absl::c_any_of(lister.members(), [&process](const joining::Standing::Member& listed) {
+    return listed.id() == process.member_id() && IsAt(listed, process);
   });
 }
 
@@ -90,6 +97,32 @@ const joining::Standing* ElderRival(const joining::Standing& own, const Survey& 
     if (TenureOf(theirs).since < TenureOf(ours).since) return &other;
   }
   return nullptr;
+}
+
+Survey WithoutClones(const joining::Standing& own, const Survey& survey) {
+  Survey kept = survey;
+  if (!own.waits() || own.has_yielded() || ElderRival(own, survey) != nullptr) return kept;
+  const Fellows fellows(own, survey);
+  for (const joining::Standing* const leader : fellows.all()) {
+    if (!leader->leads() || !leader->outgoing_voters().empty() || !IsListedWhereItRuns(*leader, own)) continue;
+    const auto votes = absl::c_count_if(fellows.all(), [leader](const joining::Standing* member) {
+      return member->has_leader() && member->last_term() == leader->last_term() &&
+             absl::c_linear_search(leader->voters(), member->member_id()) && IsListedWhereItRuns(*leader, *member);
+    });
+    const auto is_elsewhere = [&](const joining::Standing& other) {
+      return other.cluster_id() == own.cluster_id() && !IsListedWhereItRuns(*leader, other) &&
+             std::ranges::count(leader->members(), other.directory_id(), &joining::Standing::Member::directory_id) > 0;
+    };
+    // A member that has merely moved has no other leader, and no other entries.
+    const auto is_clone = [&](const joining::Standing& other) {
+      return &other != leader && is_elsewhere(other) &&
+             (other.leads() || (other.has_leader() && MayHaveForked(leader->ancestry(), other.ancestry())));
+    };
+    if (2 * votes <= leader->voters_size() || absl::c_none_of(survey.answers, is_clone)) continue;
+    std::erase_if(kept.answers, is_elsewhere);
+    break;
+  }
+  return kept;
 }
 
 }  // namespace keel::server

@@ -29,4 +29,8 @@ bool Compete(const joining::Standing& one, const joining::Standing& other);
 // Returns a member that has a leader, and whose side outranks that of `own`, or null.
 const joining::Standing* ElderRival(const joining::Standing& own, const Survey& survey);
 
+// Copies of a cluster's volumes may serve at other addresses. Returns the survey without them, if a leader lists the
+// starting member at its own address, has a majority without it, and its side does not have to yield to them.
+Survey WithoutClones(const joining::Standing& own, const Survey& survey);
+
 }  // namespace keel::server

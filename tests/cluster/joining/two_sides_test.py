@@ -1,5 +1,7 @@
 """A cluster is not begun a second time unasked, and two sides that meet do not both go on (docs/outage.md)."""
 
+import shutil
+
 from harness import KEELCTL, must
 from members import lose
 from older_copies_test import copy, without_notes
@@ -35,6 +37,22 @@ class TwoSidesTest(OutageCase):
         for member in a, b:
             self.says(member, "--accept-data-loss=")
         self.assertEqual((self.has(c), set_aside()), (True, []))
+
+    def test_a_restarted_member_returns_to_its_majority_beside_copies_of_the_cluster(self):
+        originals = self.launch(*self.static(3))
+        self.put(originals[0], "early")
+        clones = self.static(3)
+        for original in originals:
+            original.pause()
+        for original, clone in zip(originals, clones):
+            shutil.copytree(original.name, clone.name)
+        self.put(self.launch(*clones)[0], "other side")
+        for original in originals:
+            original.resume()
+        self.put(originals[0])
+        for original in originals:
+            original.stop()
+            self.assertTrue(self.has(*self.launch(original)))
 
     def test_the_later_of_two_recoveries_stops_when_they_meet(self):
         a, b, c = self.launch(*self.static(3))
