@@ -185,6 +185,10 @@ std::string HowToSettle(const joining::Standing& member) {
   return "wait until a peer's state has been copied to " + member.name();
 }
 
+bool HasContestedSides(const joining::Standing& member) {
+  return member.archive_is_contested() && member.archive_has_later_history();
+}
+
 void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string& token_file, WayOut* way) {
   const std::vector<std::string> absent = AbsentMembers(fellows);
   if (const std::vector<std::string> remedies = Remedies(fellows, survey, absent); !remedies.empty()) {
@@ -210,6 +214,13 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     absl::StrAppend(&way->advice, "copy archive/*.piece from the data directory of ", spooler->name(),
                     " into the archive, because those files reach entry ", spooler->spooled_index(),
                     ", and ask again. Only if that does not help, ");
+  }
+  if (const joining::Standing* const sharer = fellows.Newest(HasContestedSides); sharer != nullptr) {
+    absl::StrAppend(&way->advice, "look at the two sides in `keelctl archive status` for the --archive-dir of ",
+                    sharer->name(),
+                    ", and if the one to keep has a later revision than these members, restore it with `keelctl "
+                    "restore --history` ",
+                    kRestoreSection, ". Otherwise ");
   }
   AdviseBetterRestores(fellows, way);
   if (const joining::Standing* const restored = fellows.RestoredBeyond(held); restored != nullptr) {
@@ -245,7 +256,10 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
                     ". That loses every write since the backup");
   } else {
     absl::StrAppend(&way->finding, ", but the archive reaches entry ", archivist.archived_index());
-    absl::StrAppend(&way->advice, "restore the --archive-dir of ", archivist.name(), " ", kRestoreSection, ". ",
+    absl::StrAppend(&way->advice, "restore the --archive-dir of ", archivist.name(), " ", kRestoreSection,
+                    archivist.archive_is_contested()
+                        ? " with `keelctl restore --history`, because another cluster has written there too. "
+                        : ". ",
                     LossAfter(archivist.archived_index(), fellows, absent));
     absl::StrAppend(&way->advice,
                     ". First copy any archive/*.piece of the data directories into the archive; if they are encrypted, "
@@ -255,6 +269,11 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   }
   way->step = WayOut::Step::kRestore;
   way->token.clear();
+}
+
+bool MayWaitForArchive(const joining::Standing& member) {
+  return (member.is_set_back() || member.is_superseded()) &&
+         (member.archive_has_later_history() || member.archived_index() > member.last_index());
 }
 
 std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
@@ -309,6 +328,12 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
                                             : "");
   } else {
     WeighLosses(fellows, survey, token_file, &way);
+    if (fellows.Newest(MayWaitForArchive) != nullptr) {
+      way.advice =
+          "if only a rehearsal or a copy has written the archive's later files, start the members once without "
+          "--archive-dir. Otherwise " +
+          way.advice;
+    }
     if (!way.former_member.empty()) {
       way.step = WayOut::Step::kRestore;
       way.token.clear();

@@ -4,6 +4,7 @@
 #include <map>
 #include <vector>
 #include "server/upkeep/archive/branches.h"
+#include "server/upkeep/archive/file_facts.h"
 #include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/options.h"
 
@@ -22,6 +23,16 @@ const archive::History* HistoryOfDirectory(const archive::Catalog& catalog, uint
     }
   }
   return found;
+}
+
+// Returns true if `later` is another cluster that has begun while `own` served, as a rehearsal does.
+bool HasServedBeside(const archive::History& own, const archive::History& later) {
+  const archive::FileList ours = UsableFilesOf(own);
+  const archive::FileList theirs = UsableFilesOf(later);
+  if (&own == &later || own.is_abandoned || later.is_abandoned || ours.empty() || theirs.empty()) return false;
+  const absl::Time began = EndTime(std::ranges::min(theirs, {}, archive::EndTime));
+  return EndTime(std::ranges::min(ours, {}, archive::EndTime)) < began &&
+         began < ServedTime(std::ranges::max(ours, {}, archive::ServedTime));
 }
 
 // An encrypted piece gives nothing, because a member has no identity.
@@ -99,11 +110,20 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   const archive::History& last = LastInUse(*catalog);
   if (question.directories.empty()) return ArchiveReach{.revision = HighestRevisionOf(last)};
   const archive::History* const own = HistoryOfDirectory(*catalog, question.own_directory);
-  if (own != nullptr ? own != &last : std::ranges::none_of(last.files, is_own, &archive::ArchiveFile::name))
-    return ArchiveReach{.has_later_history = true};
-  const std::vector<archive::Window> windows = CoverageOf(last).windows;
+  if (last.is_contested()) return ArchiveReach{.has_later_history = true, .is_contested = true};
+  const auto is_rehearsal = [own](const archive::History& other) {
+    return own != nullptr && HasServedBeside(*own, other);
+  };
+  const bool is_taken_over = own != nullptr ? own != &last && !is_rehearsal(last)
+                                            : std::ranges::none_of(last.files, is_own, &archive::ArchiveFile::name);
+  if (is_taken_over) return ArchiveReach{.has_later_history = true};
+  const archive::History& kept = own != nullptr ? *own : last;
+  const std::vector<archive::Window> windows = CoverageOf(kept).windows;
   const archive::Position end = windows.empty() ? archive::Position() : windows.back().to.position;
-  return ArchiveReach{.index = end.index, .wanted = ReadWantedEntries(last, question), .term = end.term};
+  return ArchiveReach{.index = end.index,
+                      .wanted = ReadWantedEntries(kept, question),
+                      .term = end.term,
+                      .is_contested = std::ranges::any_of(catalog->histories, is_rehearsal)};
 }
 
 }  // namespace keel::server

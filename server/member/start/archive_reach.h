@@ -18,6 +18,7 @@ struct ArchiveReach {
   bool has_files = true;
   uint64_t term = 0;     // As Standing.archived_term.
   int64_t revision = 0;  // The highest one of the branch that wrote last. It is set if the question has no directories.
+  bool is_contested = false;  // As Standing.archive_is_contested.
 };
 
 struct ArchiveQuestion {

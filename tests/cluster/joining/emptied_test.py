@@ -221,6 +221,26 @@ class ArchivesTest(OutageCase):
         twin.stop()
         self.assertTrue(self.has(*self.launch(original)))
 
+    def test_the_advice_weighs_the_own_history_beside_a_rehearsal_in_the_archive(self):
+        flags = "--archive-dir=archive", "--archive-interval=100ms"
+        a, b, c = self.launch(*self.static(3, *flags))
+        (rehearsal,) = self.static(1, *flags)
+        self.archive(a, "early")
+        a.do("snapshot", "save", "backup")
+        restore(rehearsal, "snapshot", "restore", "backup", log="")
+        self.archive(*self.launch(rehearsal))
+        c.stop()
+        for key in "lacking", "kept":
+            self.put(a, key)
+        a.stop()
+        b.stop()
+        self.archive(rehearsal, "last")
+        for member, step in (c, "restore the --archive-dir .* with `keelctl restore --history`"), (a, "restart .* --recover="):
+            member.launch()
+            self.advice(f"If that is impossible, {step}", member)
+            self.assertNotIn("taken over", member.log())
+            member.stop()
+
     def test_a_restore_waits_while_a_cluster_writes_into_its_archive(self):
         live, new = (self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1)[0] for _ in range(2))
         self.archive(*self.launch(live), "early")
@@ -247,6 +267,7 @@ class ArchivesTest(OutageCase):
         reached = int(new.call("kv/put", key=b64("later"))["header"]["revision"])
         new.stop()
         old.launch()
+        self.advice("what to do: if only a rehearsal .* start the members once without --archive-dir", old)
         restart(old, self.advice(r"has left \S+ behind(?s:.*)restore the --archive-dir .*(--recover=\S+)", old)[1])
         self.ready(old)
         self.put(old)
