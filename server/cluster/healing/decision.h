@@ -53,8 +53,8 @@ struct Situation {
   std::optional<FirstData> first_data = {};  // With --join, the others have agreed that this member forms the cluster.
   std::string last_name = {};                // The directory has last run under this name, if that differs from --name.
   std::map<uint64_t, std::string> names = {};  // With `last_name`: the members' names in the state and the log, by id.
-  bool has_exchanged_part =
-      false;  // The files count as unreadable, because another volume covers the log or the state.
+  // The files count as unreadable, because a volume with older ones covers the log or the state.
+  bool has_exchanged_part = false;
   bool has_no_peers = false;
   std::string shared_address;  // A URL of this drill whose port is that of an original member.
   bool has_had_data = false;   // This process has seen a member in the directory.

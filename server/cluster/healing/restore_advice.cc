@@ -136,12 +136,10 @@ std::string HowToUseLog(const joining::Standing& member, const std::vector<const
 
 void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
   const std::vector<const joining::Standing*> archivists = fellows.Archivists();
-  if (const auto archivist = std::ranges::find_if(archivists,
-                                                  [](const joining::Standing* each) {
-                                                    return each->archive_has_later_history() &&
-                                                           !each->archive_is_contested();
-                                                  });
-      archivist != archivists.end()) {
+  const auto has_successor = [](const joining::Standing* each) {
+    return each->archive_has_later_history() && !each->archive_is_contested();
+  };
+  if (const auto archivist = std::ranges::find_if(archivists, has_successor); archivist != archivists.end()) {
     absl::StrAppend(&way->advice,
                     "look for a cluster that has taken over on other hosts, and if it runs or can be started, disable "
                     "these members. Otherwise restore the --archive-dir of ",

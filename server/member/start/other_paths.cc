@@ -129,13 +129,17 @@ std::string FindPassedOverPath(const Config& config, uint64_t directory_id) {
 }
 
 std::optional<VolumeNote> FindSuccessorPath(const Config& config, const joining::Standing& own) {
+  const std::vector<VolumeNote> notes = NotesOfPlace(config);
+  uint64_t reached = own.last_index();  // That is zero while the files cannot be read.
+  for (const VolumeNote& note : notes) {
+    if (note.member_id == own.member_id()) reached = std::max(reached, note.applied_index);
+  }
   int64_t rollback_revision = 0;
-  for (const VolumeNote& note : NotesOfPlace(config)) {
+  for (const VolumeNote& note : notes) {
     if (note.cluster_id != own.cluster_id()) continue;
     // A rollback since the successor's last run has given its writes up.
     rollback_revision = std::max(rollback_revision, note.rollback_revision);
-    if (note.member_id != own.member_id() && note.applied_index > own.last_index() &&
-        note.rollback_revision == rollback_revision && IsStillElsewhere(note, config))
+    if (note.applied_index > reached && note.rollback_revision == rollback_revision && IsStillElsewhere(note, config))
       return note;
   }
   return std::nullopt;

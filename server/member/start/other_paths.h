@@ -31,7 +31,7 @@ std::optional<std::string> FindLaterPath(const Config& config, const VolumeNote&
 // That directory may be of an unrelated cluster. `directory_id` is zero for an empty directory.
 std::string FindPassedOverPath(const Config& config, uint64_t directory_id);
 
-// Returns the note of a member that has replaced this one at its peer URLs, has applied more than its log has, and is
+// Returns the note of a member that has replaced this one at its peer URLs, has applied more than it ever has, and is
 // still there under another path.
 std::optional<VolumeNote> FindSuccessorPath(const Config& config, const joining::Standing& own);
 

@@ -211,6 +211,13 @@ class OlderCopiesTest(OutageCase):
         for member in members:
             member.set("--data-dir={name}.new")
         self.assertTrue(all(map(self.has, self.launch(*members))))
+        kill(*members)
+        last = members[2]
+        shutil.rmtree(f"{last.name}.new/state")
+        shutil.rmtree(f"{last.name}.new/log")
+        last.launch()
+        self.advice("the quorum is lost", last)
+        self.assertNotIn("the latest directory here", last.log()[last.log_start:])
 
     def test_a_later_directory_is_found_without_the_link_that_has_led_to_it(self):
         (a,) = self.launch(*self.static(1))
