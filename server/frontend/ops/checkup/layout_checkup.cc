@@ -252,7 +252,8 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
     findings.push_back({Severity::kProblem, "clusters",
                         absl::StrCat("another leader of this cluster serves at ", url,
                                      ", a former address of a member; each side takes writes that the other lacks"),
-                        "back that side up if clients have used it, then stop and disable its members (docs/outage.md, "
+                        "find out which side your clients use, because this one may be a copy. Back the other one up, "
+                        "then stop and disable its members (docs/outage.md, "
                         "\"Two sides\"); this finding ends up to 30 s later"});
   }
   if (const std::string id = RefusedMemberOf(facts); !id.empty()) {
