@@ -154,11 +154,11 @@ class WithLogTest(OutageCase):
             self.put(a)
             self.assertTrue(all(map(self.has, members)))
             keys = a.do("get", "--prefix", "", "-w", "json").partition('"kvs"')[2]
+            self.assertIn("is in use", restore(a, "restore", log=a.name))
             lose_states(*members)
             for member in members:
                 member.launch()
             self.advice("impossible, restore the newest backup with --with-log and the data directory of .* also without a backup", *members)
-            self.assertIn("is in use", restore(a, "restore", log=a.name))
             kill(*members)
             if "join" in a.settings:
                 self.assertIn("add the log of the member that has formed it", restore(a, "restore", log=b.name))
