@@ -613,6 +613,7 @@ class ServerImpl final : public Server {
                                    .patience = 5 * ElectionTimeout(),
                                    .request_timeout = RequestTimeout()};
     if (config_.advertise_peer_urls_given) address.urls = UrlTexts(config_.initial_advertise_peer_urls);
+    if (data_.has_moved) NoteMoveBegins(data_.data_dir->path(), address.urls);
     address_keeper_ = AddressKeeper::Start(address, &Clock::Real(), node_.get(), data_.store.get(), peers_.get(),
                                            changer_.get(), [this] { AddressSettled(); });
     StopLater(address_keeper_);

@@ -38,6 +38,13 @@ absl::Status WriteSettledUrls(const std::string& data_dir, const PeerUrls& urls)
   return storage::ReplaceFile(storage::Disk::Real(), SettledPath(data_dir), absl::StrJoin(urls, "\n") + "\n");
 }
 
+void NoteMoveBegins(const std::string& data_dir, const PeerUrls& urls) {
+  std::optional<PeerUrls> settled = ReadSettledUrls(data_dir);
+  if (!settled.has_value() || urls.empty() || (settled->size() > urls.size() && settled->back() == urls.back())) return;
+  settled->insert(settled->end(), urls.begin(), urls.end());
+  WriteSettledUrls(data_dir, *settled).IgnoreError();
+}
+
 AddressMove::Step AddressMove::Next(absl::Time now, const Facts& facts) {
   if (has_moved_) return facts.published ? Step::kSettled : facts.has_leader ? Step::kPublish : Step::kWait;
   if (facts.has_leader) return Step::kSettled;

@@ -32,6 +32,9 @@ bool HasMoved(const OwnAddress& address);
 // Reads OwnAddress::settled, which an earlier run saved in the data directory's ADVERTISED file.
 std::optional<PeerUrls> ReadSettledUrls(const std::string& data_dir);
 absl::Status WriteSettledUrls(const std::string& data_dir, const PeerUrls& urls);
+// Adds `urls` to the settled ones, which then equal no flags. So a start with the former flags counts as a move too, if
+// a crash comes between the change of the list and WriteSettledUrls(). A failure stops nothing.
+void NoteMoveBegins(const std::string& data_dir, const PeerUrls& urls);
 
 // Decides at startup whether to replace this member's URLs in the member list with those from its flags. It does so if
 // the member has moved. It also does so if the member reaches a quorum but hears from no leader, which suggests that

@@ -72,6 +72,16 @@ TEST(AddressMoveTest, WhoeverReachesAQuorumThatDoesNotReachItHasMoved) {
   EXPECT_EQ(move.Next(now, {.has_leader = true, .can_elect = true}), Step::kPublish);
 }
 
+TEST(SettledUrlsTest, AMoveThatACrashHasInterruptedCanBeTakenBack) {
+  const TempDir dir;
+  ASSERT_TRUE(WriteSettledUrls(dir.path(), kOldUrls).ok());
+  NoteMoveBegins(dir.path(), kNewUrls);
+  const std::optional<PeerUrls> settled = ReadSettledUrls(dir.path());
+  EXPECT_TRUE(HasMoved({.flags = kOldUrls, .listed = kNewUrls, .settled = settled}));
+  EXPECT_TRUE(HasMoved({.flags = kNewUrls, .listed = kOldUrls, .settled = settled}));
+  EXPECT_FALSE(HasMoved({.flags = kOldUrls, .listed = kOldUrls, .settled = settled}));
+}
+
 TEST(SettledUrlsTest, AreKeptInTheDirectory) {
   const TempDir dir;
   EXPECT_EQ(ReadSettledUrls(dir.path()), std::nullopt);
