@@ -67,12 +67,12 @@ absl::Status MoveManifest(const std::string& manifest, const std::vector<std::st
   return disk.SyncDir(to);
 }
 
-// Returns zero if the files are incomplete or damaged. Any other error of the system may pass, and shows nothing.
-absl::StatusOr<AppliedPosition> ReadApplied(const std::string& generation) {
+// Returns nullopt if the files are incomplete or damaged. Any other error of the system may pass, and shows nothing.
+absl::StatusOr<std::optional<AppliedPosition>> ReadApplied(const std::string& generation) {
   const absl::StatusOr<StatePoint> point = ReadRocksPoint(generation);
   if (point.ok()) return point->applied;
   if (absl::IsInternal(point.status()) || absl::IsResourceExhausted(point.status())) return point.status();
-  return AppliedPosition();
+  return std::nullopt;
 }
 
 // The generation of an interrupted snapshot is later too, but it was made after the file CURRENT.
@@ -82,9 +82,9 @@ absl::StatusOr<bool> IsLaterGeneration(const std::string& generation, const std:
   if (::stat(generation.c_str(), &other) != 0 || ::stat((ParentOf(current) + "/CURRENT").c_str(), &pointer) != 0)
     return ErrnoStatus(errno, "state: cannot look at " + generation);
   if (absl::TimeFromTimespec(pointer.st_ctim) <= absl::TimeFromTimespec(other.st_mtim)) return false;
-  KEEL_ASSIGN_OR_RETURN(const AppliedPosition later, ReadApplied(generation));
-  KEEL_ASSIGN_OR_RETURN(const AppliedPosition earlier, ReadApplied(current));
-  return earlier.index != 0 && later.index > earlier.index;
+  KEEL_ASSIGN_OR_RETURN(const std::optional<AppliedPosition> later, ReadApplied(generation));
+  KEEL_ASSIGN_OR_RETURN(const std::optional<AppliedPosition> earlier, ReadApplied(current));
+  return later.has_value() && earlier.has_value() && later->index > earlier->index;
 }
 
 // Makes a folder damaged-N, and lets `move` create the generation in it.
@@ -142,9 +142,9 @@ absl::StatusOr<std::vector<LaterState>> ListLaterStates(const std::string& state
   std::vector<LaterState> states;
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, MarkedFolders(state_dir));
   for (const std::string& name : names) {
-    KEEL_ASSIGN_OR_RETURN(const AppliedPosition applied,
+    KEEL_ASSIGN_OR_RETURN(const std::optional<AppliedPosition> applied,
                           ReadApplied(absl::StrCat(state_dir, "/", name, "/", kGenerationPrefix, 1)));
-    states.push_back({name, applied});
+    states.push_back({name, applied.value_or(AppliedPosition())});
   }
   return states;
 }
