@@ -5,95 +5,32 @@
 #include <iterator>
 #include <limits>
 #include <map>
+#include <optional>
 #include <set>
 #include <tuple>
 #include "server/upkeep/archive/contest.h"
 #include "server/upkeep/archive/file_facts.h"
+#include "server/upkeep/archive/forks.h"
 #include "server/upkeep/archive/skips.h"
 
 namespace keel::server::archive {
 namespace {
 
-constexpr int kAbandonedBranchesMax = 16;
+constexpr size_t kAbandonedBranchesMax = 16;
 
-// Returns the earliest moment at which two of a directory's pieces begin. The directory has been set back to there.
-const Moment* FindBranchPoint(const FileList& own) {
-  std::set<std::tuple<uint64_t, absl::Time>> beginnings;
-  const Moment* point = nullptr;
-  for (const ArchiveFile* const file : own) {
-    const Moment& first = file->header.first;
-    if (first == file->header.last || beginnings.emplace(first.position.index, first.time).second) continue;
-    if (point == nullptr || first.time < point->time) point = &first;
-  }
-  return point;
+const ArchiveFile* LastOf(const FileList& files) {
+  return std::ranges::max(files, {}, [](auto* file) { return std::pair(EndTime(file), file->name.sequence); });
 }
 
-// Returns the files after `point` that do not lead to the directory's latest one. REQUIRES: that one is first in `own`.
-FileList FilesOffTheChain(const FileList& own, const Moment& point) {
-  std::map<uint64_t, FileList, std::greater<>> by_sequence;
-  for (const ArchiveFile* const file : own) {
-    if (EndTime(file) >= point.time && file->name.last_index > point.position.index)
-      by_sequence[file->name.sequence].push_back(file);
-  }
-  FileList off;
-  Moment link = own.front()->header.last;
-  for (const auto& [sequence, rivals] : by_sequence) {
-    const auto linked = std::ranges::find(rivals, link, [](const ArchiveFile* file) { return file->header.last; });
-    const ArchiveFile* kept = linked != rivals.end() ? *linked : rivals.front();
-    if (sequence > own.front()->name.sequence || (!kept->is_base() && kept->name.last_index > link.position.index))
-      kept = nullptr;
-    if (kept != nullptr && !kept->is_base()) link = kept->header.first;
-    std::ranges::remove_copy(rivals, std::back_inserter(off), kept);
-  }
-  return off;
-}
-
-FileSet FindSetBackFiles(const FileList& latest_first) {
-  std::map<uint64_t, FileList> by_directory;
-  for (const ArchiveFile* const file : latest_first) by_directory[file->name.directory_id].push_back(file);
-  FileList others;  // The files of the directories that have not been set back.
-  std::map<uint64_t, const Moment*> points;
-  for (const auto& [id, own] : by_directory) {
-    points[id] = FindBranchPoint(own);
-    if (points[id] == nullptr) others.insert(others.end(), own.begin(), own.end());
-  }
-  FileSet abandoned;
-  for (const auto& [id, own] : by_directory) {
-    const Moment* const point = points[id];
-    if (point == nullptr) continue;
-    const FileList off = FilesOffTheChain(own, *point);
-    if (off.empty()) continue;
-    const absl::Time left = EndTime(std::ranges::max(off, {}, EndTime));
-    absl::Time resumed = left;
-    for (const ArchiveFile* const file : own) {
-      if (EndTime(file) > left) resumed = EndTime(file);
-    }
-    // If another member has gone on through that time, the cluster has not gone back, and this one has caught up.
-    const auto goes_on = [&](const ArchiveFile* file) {
-      const Moment& first = file->header.first;
-      return first.position.index >= off.front()->name.last_index && first.time < resumed && resumed <= EndTime(file);
-    };
-    if (std::ranges::any_of(others, goes_on)) continue;
-    abandoned.insert(off.begin(), off.end());
-    for (const ArchiveFile* const file : others) {
-      if (file->name.last_index > point->position.index && EndTime(file) < resumed) abandoned.insert(file);
-    }
-  }
-  return abandoned;
-}
-
-// Adds the files that contradict a later one. Terms and revisions never fall along one log.
+// Adds the files that contradict a later one.
 void AddContradictedFiles(const FileList& latest_first, FileSet* abandoned) {
-  const auto precedes = [](const Position& a, const Position& b) {
-    return a.term <= b.term && a.revision <= b.revision;
-  };
   std::map<uint64_t, Position> kept;
   for (const ArchiveFile* const file : latest_first) {
     const Position& last = file->header.last.position;
     const auto from = kept.lower_bound(last.index);
     const auto after = kept.upper_bound(last.index);
-    if ((from != kept.end() && !precedes(last, from->second)) ||
-        (after != kept.begin() && !precedes(std::prev(after)->second, last)))
+    if ((from != kept.end() && !MayPrecede(last, from->second)) ||
+        (after != kept.begin() && !MayPrecede(std::prev(after)->second, last)))
       abandoned->insert(file);
     if (!abandoned->contains(file)) kept.emplace(last.index, last);
   }
@@ -119,11 +56,10 @@ void SortByServedTime(FileList* latest_first) {
 FileSet FindOtherBranches(FileList files, const ArchiveFile* end) {
   std::ranges::sort(files, std::greater(),
                     [](const ArchiveFile* file) { return std::pair(EndTime(file), file->name.sequence); });
-  FileSet others = FindSetBackFiles(files);
+  FileSet others;
   SortByServedTime(&files);
   std::stable_partition(files.begin(), files.end(), [end](const ArchiveFile* file) { return file == end; });
   const auto is_other = [&others](const ArchiveFile* file) { return others.contains(file); };
-  std::erase_if(files, is_other);
   if (files.empty()) return others;
   AddGivenUpSides(files, files.front(), /*needs_rival=*/end == nullptr, &others);
   // A side that was given up must be gone before the skip with which it has begun is looked at.
@@ -140,30 +76,49 @@ FileSet FindOtherBranches(FileList files, const ArchiveFile* end) {
   return others;
 }
 
-// Takes the abandoned files out of `history`, and returns their branches, of which the oldest is first.
-std::vector<History> TakeAbandonedBranches(History* history) {
-  const FileList all = UsableFilesOf(*history);
+// Returns the branches of files that no directory has written twice. The one that has served last comes first.
+std::vector<FileList> FindBranches(const FileList& all) {
   const FileSet abandoned = FindOtherBranches(all, nullptr);
+  std::vector<FileList> branches = {all};
+  std::erase_if(branches.front(), [&abandoned](const ArchiveFile* file) { return abandoned.contains(file); });
   FileList left(abandoned.begin(), abandoned.end());
-  std::vector<History> branches;
-  for (int count = 0; count < kAbandonedBranchesMax && !left.empty(); ++count) {
-    const ArchiveFile* const end = std::ranges::max(
-        left, {}, [](const ArchiveFile* file) { return std::pair(EndTime(file), file->name.sequence); });
-    FileList files = all;
+  while (branches.size() <= kAbandonedBranchesMax && !left.empty()) {
+    const ArchiveFile* const end = LastOf(left);
+    FileList& files = branches.emplace_back(all);
     std::erase_if(files, [end](const ArchiveFile* file) { return EndTime(file) > EndTime(end); });
     const FileSet others = FindOtherBranches(files, end);
     std::erase_if(files, [&others](const ArchiveFile* file) { return others.contains(file); });
     std::erase_if(left, [&](const ArchiveFile* file) { return file == end || !others.contains(file); });
-    History branch{.id = BranchIdOf(*end), .cluster_id = history->cluster_id, .is_abandoned = true};
-    for (const ArchiveFile* const file : files) branch.files.push_back(*file);
-    if (!branch.files.empty()) branches.insert(branches.begin(), std::move(branch));
+  }
+  return branches;
+}
+
+// Takes the abandoned files out of `history`, and returns their branches, of which the oldest is first.
+std::vector<History> TakeAbandonedBranches(History* history) {
+  const std::vector<FileList> sides = SplitAtForks(UsableFilesOf(*history));
+  std::vector<History> branches;
+  std::optional<FileSet> kept;
+  FileSet listed;
+  for (auto side = sides.rbegin(); side != sides.rend(); ++side) {
+    for (const FileList& files : FindBranches(*side)) {
+      FileList own;
+      std::ranges::copy_if(files, std::back_inserter(own),
+                           [&listed](auto* file) { return listed.insert(file).second; });
+      if (!kept.has_value()) {
+        kept = listed;
+      } else if (!own.empty()) {
+        History branch{.id = BranchIdOf(*LastOf(own)), .cluster_id = history->cluster_id, .is_abandoned = true};
+        for (const ArchiveFile* const file : files) branch.files.push_back(*file);
+        branches.insert(branches.begin(), std::move(branch));
+      }
+    }
   }
   if (branches.empty()) return branches;
-  std::vector<ArchiveFile> kept;
+  std::vector<ArchiveFile> files;
   for (const ArchiveFile& file : history->files) {
-    if (!abandoned.contains(&file)) kept.push_back(file);
+    if (!file.is_usable() || kept->contains(&file)) files.push_back(file);
   }
-  history->files = std::move(kept);
+  history->files = std::move(files);
   return branches;
 }
 

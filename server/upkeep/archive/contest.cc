@@ -2,26 +2,17 @@
 
 #include <functional>
 #include <iterator>
+#include <map>
 #include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/file_facts.h"
 
 namespace keel::server::archive {
 namespace {
 
-// Returns by how much the clocks behind `ours` are proven to be ahead of those behind `theirs`. A member that is up to
-// date cannot lack an entry that another one has applied.
-absl::Duration FindClockLead(FileList ours, FileList theirs) {
-  std::ranges::sort(ours, std::greater(), EndIndex);
-  std::ranges::sort(theirs, std::greater(), EndIndex);
-  absl::Duration lead = absl::ZeroDuration();
-  absl::Time applied = absl::InfiniteFuture();
-  auto later = theirs.begin();
-  for (const ArchiveFile* const file : ours) {
-    for (; later != theirs.end() && EndIndex(*later) > EndIndex(file); ++later)
-      applied = std::min(applied, EndTime(*later));
-    if (!file->is_base()) lead = std::max(lead, EndTime(file) - file->header.last.unconfirmed - applied);
-  }
-  return lead;
+std::set<uint64_t> IdsOf(const FileList& files) {
+  std::set<uint64_t> ids;
+  for (const ArchiveFile* const file : files) ids.insert(BranchIdOf(*file));
+  return ids;
 }
 
 FileList FilesOfSameMembers(FileList files, const FileList& samples) {
@@ -41,6 +32,20 @@ bool HasPausedFor(const FileList& files, absl::Time begin, absl::Time end) {
 }
 
 }  // namespace
+
+absl::Duration FindClockLead(FileList ours, FileList theirs) {
+  std::ranges::sort(ours, std::greater(), EndIndex);
+  std::ranges::sort(theirs, std::greater(), EndIndex);
+  absl::Duration lead = -absl::InfiniteDuration();
+  absl::Time applied = absl::InfiniteFuture();
+  auto later = theirs.begin();
+  for (const ArchiveFile* const file : ours) {
+    for (; later != theirs.end() && EndIndex(*later) > EndIndex(file); ++later)
+      applied = std::min(applied, EndTime(*later));
+    if (!file->is_base()) lead = std::max(lead, EndTime(file) - file->header.last.unconfirmed - applied);
+  }
+  return lead;
+}
 
 bool MayBeSuccessor(const History& other, const History& last) {
   const FileList theirs = UsableFilesOf(other);
@@ -74,9 +79,9 @@ int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, int64_t r
 
 bool IsContested(const History& history, const History& branch) {
   const FileList kept = UsableFilesOf(history);
-  std::set<uint64_t> ids;
-  for (const ArchiveFile* const file : kept) ids.insert(BranchIdOf(*file));
+  const std::set<uint64_t> ids = IdsOf(kept);
   FileList left = UsableFilesOf(branch);
+  const std::set<uint64_t> branch_ids = IdsOf(left);
   std::erase_if(left, [&ids](const ArchiveFile* file) { return ids.contains(BranchIdOf(*file)); });
   if (left.empty()) return false;
   const Position& shared = std::ranges::min(left, {}, FirstIndex)->header.first.position;
@@ -92,19 +97,34 @@ bool IsContested(const History& history, const History& branch) {
   const absl::Time forked = EndTime(std::ranges::min(left, {}, EndTime));
   // Lagging members write files from before the fork for a while, so `own` has only the files that show that the
   // kept side has served since the fork.
+  std::map<uint64_t, absl::Time> copied;  // When a copy of each directory first wrote on the other side.
+  for (const ArchiveFile* const file : left) {
+    absl::Time& time = copied.try_emplace(file->name.directory_id, EndTime(file)).first->second;
+    time = std::min(time, EndTime(file));
+  }
   FileList own;
   std::ranges::copy_if(kept, std::back_inserter(own), [&](const ArchiveFile* file) {
     if (file->header.last.unconfirmed >= kNeverConfirmed) return false;
     if (has_skipped) return is_beyond(file);
-    return ServedTime(file) > forked && (is_recovery || EndTerm(file) > shared.term);
+    if (is_recovery) return ServedTime(file) > forked;
+    if (branch_ids.contains(BranchIdOf(*file))) return false;
+    const auto copy = copied.find(file->name.directory_id);
+    return (copy != copied.end() && ServedTime(file) > copy->second) ||
+           (ServedTime(file) > forked && EndTerm(file) > shared.term);
   });
   if (own.empty()) return false;
   FileList before = FilesOfSameMembers(kept, own);
   const uint64_t own_term = EndTerm(std::ranges::min(own, {}, EndTerm));
   std::erase_if(before, [&](const ArchiveFile* file) { return !is_shared(file) && EndTerm(file) >= own_term; });
-  const absl::Time ended = ServedTime(std::ranges::max(left, {}, ServedTime)) +
-                           FindClockLead(before, FilesOfSameMembers(UsableFilesOf(branch), left));
-  const bool may_overrule = !is_recovery || has_skipped || HasPausedFor(kept, forked, ended);
+  const absl::Time ended =
+      ServedTime(std::ranges::max(left, {}, ServedTime)) +
+      std::max(FindClockLead(before, FilesOfSameMembers(UsableFilesOf(branch), left)), absl::ZeroDuration());
+  // A copy whose first piece ends before it begins has a slow clock, so it may have served later than it seems.
+  const bool has_slow_clock = std::ranges::any_of(left, [&kept](const ArchiveFile* file) {
+    const auto is_sibling = [file](const ArchiveFile* other) { return other->header.first == file->header.first; };
+    return EndTime(file) + kUpToDate < file->header.first.time && std::ranges::any_of(kept, is_sibling);
+  });
+  const bool may_overrule = !has_slow_clock && (!is_recovery || has_skipped || HasPausedFor(kept, forked, ended));
   const auto [first, last] = std::ranges::minmax(own, {}, ServedTime);
   return (ServedTime(first) < ended || !may_overrule) &&
          ServedTime(last) < std::max(ServedTime(first), ended) + kContestedFor;

@@ -1,10 +1,14 @@
 #pragma once
 
-#include "server/upkeep/archive/catalog.h"
+#include "server/upkeep/archive/file_facts.h"
 
 namespace keel::server::archive {
 
 inline constexpr absl::Duration kContestedFor = absl::Hours(24);
+
+// Returns by how much the clocks behind `ours` are proven to be ahead of those behind `theirs`. A member that is up to
+// date cannot lack an entry that another one has applied. The result is negative if nothing proves a lead.
+absl::Duration FindClockLead(FileList ours, FileList theirs);
 
 // Returns true if `history` may have begun to serve before its abandoned `branch` has ended. Either both have served at
 // once, or the clocks disagree. A side that has gone on alone for a day is beyond doubt. It does no I/O.

@@ -27,6 +27,9 @@ inline absl::Time ServedTime(const ArchiveFile* file) {
   return EndTime(file) - std::max(file->header.last.unconfirmed - kUpToDate, absl::ZeroDuration());
 }
 
+// Terms and revisions never fall along one log.
+inline bool MayPrecede(const Position& a, const Position& b) { return a.term <= b.term && a.revision <= b.revision; }
+
 inline bool HasSkip(const ArchiveFile* file) {
   const auto entries = static_cast<int64_t>(EndIndex(file) - FirstIndex(file));
   return EndRevision(file) - file->header.first.position.revision - entries >= kSkippedRevisionsMin;
@@ -40,6 +43,12 @@ inline bool KnowsDirectory(const ArchiveFile* file, uint64_t directory_id) {
 // Returns true if the file is from behind a skip of revisions, in a cluster that lacks this directory.
 inline bool HasGoneOnWithout(const ArchiveFile* file, uint64_t directory_id, int64_t revision) {
   return !KnowsDirectory(file, directory_id) && EndRevision(file) - revision >= kSkippedRevisionsMin;
+}
+
+inline FileList Without(FileList files, const FileList& others) {
+  const FileSet dropped(others.begin(), others.end());
+  std::erase_if(files, [&dropped](const ArchiveFile* file) { return dropped.contains(file); });
+  return files;
 }
 
 inline FileList UsableFilesOf(const History& history) {

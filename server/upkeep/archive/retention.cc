@@ -57,7 +57,8 @@ bool IsReadable(const Location& dir, const FileName& name) {
   return dir.is_bucket() || access(absl::StrCat(dir.name(), "/", name.ToString()).c_str(), R_OK) == 0;
 }
 
-// A recovery skips revisions. A member's sequence numbers ascend with its indexes, unless it has gone back.
+// A recovery skips revisions. A member's sequence numbers and times ascend with its indexes, unless it has gone back or
+// has been copied.
 bool MayHaveBranches(const History& history) {
   const FileList read = UsableFilesOf(history);
   const auto skips = [](const ArchiveFile* file, const ArchiveFile* next) {
@@ -65,6 +66,10 @@ bool MayHaveBranches(const History& history) {
     return std::abs(EndRevision(next) - EndRevision(file)) - entries >= kSkippedRevisionsMin;
   };
   if (std::ranges::adjacent_find(read, skips) != read.end()) return true;
+  std::map<uint64_t, absl::Time> reached;
+  for (const ArchiveFile* const file : read) {
+    if (EndTime(file) < std::exchange(reached[file->name.directory_id], EndTime(file))) return true;
+  }
   std::map<uint64_t, uint64_t> next_sequence;
   for (const ArchiveFile& file : history.files) {
     if (file.name.sequence < std::exchange(next_sequence[file.name.directory_id], file.name.sequence + 1)) return true;

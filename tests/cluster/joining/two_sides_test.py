@@ -1,8 +1,11 @@
 """A cluster is not begun a second time unasked, and two sides that meet do not both go on (docs/outage.md)."""
 
+import glob
+import re
 import shutil
 
-from harness import KEELCTL, must
+from backups import restore_flags
+from harness import KEELCTL, must, run
 from members import lose
 from older_copies_test import copy, without_notes
 from outage_test import QUICK, OutageCase, kill, set_aside
@@ -38,10 +41,10 @@ class TwoSidesTest(OutageCase):
             self.says(member, "--accept-data-loss=")
         self.assertEqual((self.has(c), set_aside()), (True, []))
 
-    def test_a_restarted_member_returns_to_its_majority_beside_copies_of_the_cluster(self):
-        originals = self.launch(*self.static(3))
+    def serve_beside_copies(self, *flags):
+        originals = self.launch(*self.static(3, *flags))
         self.put(originals[0], "early")
-        clones = self.static(3)
+        clones = self.static(3, *flags)
         for original in originals:
             original.pause()
         for original, clone in zip(originals, clones):
@@ -50,6 +53,29 @@ class TwoSidesTest(OutageCase):
         for original in originals:
             original.resume()
         self.put(originals[0])
+        return originals, clones
+
+    def test_copies_that_share_the_archive_are_one_side_of_it(self):
+        originals, clones = self.serve_beside_copies("--archive-dir=archive", "--archive-interval=1s")
+        for turn in range(4):
+            for number in range(10):
+                self.put(clones[0], f"more {turn} {number}")
+            pieces = len(glob.glob("archive/*.piece"))
+            self.wait(lambda: len(glob.glob("archive/*.piece")) >= pieces + 6)
+        for member in *originals, *clones:
+            member.stop()
+        status = run(KEELCTL, "archive", "status", "archive").text
+        self.assertEqual((len(re.findall("^history", status, re.M)), "gap" in status), (2, False), status)
+        refusal = run(KEELCTL, "restore", "--from=archive", "--data-dir=refused").text
+        sides = []
+        for history in re.findall(r"--history (\w{16})", refusal):
+            (member,) = self.static(1)
+            must(KEELCTL, "restore", "--from=archive", f"--history={history}", *restore_flags(member))
+            sides.append([self.has(member, key) for _ in self.launch(member) for key in ("early", "kept", "more 3 9")])
+        self.assertCountEqual(sides, [[True, True, False], [True, False, True]], refusal)
+
+    def test_a_restarted_member_returns_to_its_majority_beside_copies_of_the_cluster(self):
+        originals, _ = self.serve_beside_copies()
         for original in originals:
             original.stop()
             self.assertTrue(self.has(*self.launch(original)))
