@@ -16,6 +16,11 @@ keel_room(keel_storage_import UNITY
   DIRS import
   PUBLIC keel_storage_state
   PRIVATE keel_storage_files)
+# Reads what is left of a damaged state.
+keel_room(keel_storage_salvage UNITY
+  DIRS salvage
+  PUBLIC keel_storage_state
+  PRIVATE keel_storage_files RocksDB::rocksdb)
 # The way back: a state as the database file of etcd.
 keel_room(keel_storage_export UNITY
   DIRS export

@@ -13,7 +13,7 @@ find_program(KEEL_SYSTEM_PYTHON3 python3 HINTS /usr/bin REQUIRED)
 
 keel_test_folders(. support)
 keel_test_folders(unit base certificate raft raft/node release server client scripts docs EXTENDED benchmarks)
-keel_test_folders(unit/storage log state import)
+keel_test_folders(unit/storage log state import salvage)
 keel_test_folders(unit/server transport/net transport/rpc transport/http cluster cluster/peer cluster/integrity
                   store store/auth store/watch recipes upkeep frontend/etcd frontend/etcd/gateway frontend/console
                   frontend/ops layers/zookeeper member)

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/bytes.h"
 #include "base/crc32c.h"
 #include "base/status_macros.h"
 #include "storage/disk.h"
@@ -69,6 +70,19 @@ ManifestScan ScanManifest(std::string_view content) {
     at += std::max<size_t>(n, 1);
   }
   return scan;
+}
+
+std::string ManifestOf(std::string_view edit) {
+  std::string content;
+  do {
+    const std::string_view piece = edit.substr(0, kBlockBytes - kRecordHeaderBytes);
+    edit.remove_prefix(piece.size());
+    std::string typed(1, content.empty() ? (edit.empty() ? 1 : 2) : (edit.empty() ? kLastType : 3));
+    typed.append(piece);
+    AppendLittleEndian32(Masked(Crc32c(typed)), &content);
+    content.append({static_cast<char>(piece.size()), static_cast<char>(piece.size() >> 8)}).append(typed);
+  } while (!edit.empty());
+  return content;
 }
 
 absl::StatusOr<std::optional<ManifestTail>> ManifestTail::Cut(const std::string& dir) {

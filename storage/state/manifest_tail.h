@@ -28,6 +28,8 @@ struct ManifestScan {
   int records_behind = 0;
 };
 ManifestScan ScanManifest(std::string_view content);
+// Returns the content of a MANIFEST that has this one edit.
+std::string ManifestOf(std::string_view edit);
 
 class ManifestTail {
  public:

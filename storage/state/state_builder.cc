@@ -88,6 +88,11 @@ void StateBuilder::AddCompactRanges(const RevisionMap& ranges) {
   batch_->PutMeta(kFormatKey, EncodeFormat(kFormatWithAuth));
 }
 
+void StateBuilder::AddMeta(std::string_view key, std::string_view value) {
+  batch_->PutMeta(key, value);
+  hash_.Add('m', key, value);
+}
+
 absl::Status StateBuilder::WriteOut() {
   KEEL_RETURN_IF_ERROR(engine_->Write(batch_.get()));
   batch_ = engine_->NewBatch();
@@ -96,8 +101,10 @@ absl::Status StateBuilder::WriteOut() {
 }
 
 absl::Status StateBuilder::Finish(Revision compact) {
-  const StatePoint point{
-      .applied = {}, .current = std::max(last_.revision, compact), .compact = compact, .hash = hash_.value()};
+  return Finish({.applied = {}, .current = std::max(last_.revision, compact), .compact = compact, .hash = hash()});
+}
+
+absl::Status StateBuilder::Finish(const StatePoint& point) {
   batch_->PutMeta(kPointKey, EncodePoint(point));
   if (point.current > last_.revision)
     batch_->PutMeta(kAdvancedKey, EncodeNumber(static_cast<uint64_t>(point.current.value())));

@@ -33,11 +33,16 @@ class StateBuilder {
   void AddAuth(AuthBook* book);
   // Marks ranges as compacted further than the rest.
   void AddCompactRanges(const RevisionMap& ranges);
+  // Takes any other entry of `meta` as it is.
+  void AddMeta(std::string_view key, std::string_view value);
 
   // Writes the rest and closes. The current revision is that of the last change, or `compact` when that is higher; it
   // is compacted to `compact` (-1: never).
   absl::Status Finish(Revision compact);
+  // The same for a state that stands at `point`. REQUIRES: no change is beyond it.
+  absl::Status Finish(const StatePoint& point);
 
+  uint64_t hash() const { return hash_.value(); }
   Revision last_revision() const { return last_.revision; }
 
  private:

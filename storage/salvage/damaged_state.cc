@@ -1,0 +1,145 @@
+#include "storage/salvage/damaged_state.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "base/status_macros.h"
+#include "storage/disk.h"
+#include "storage/state/revision_map.h"
+#include "storage/state/state_format.h"
+
+namespace keel::storage {
+namespace {
+
+ChangeId Following(ChangeId change) { return {.revision = change.revision, .sub = change.sub + 1}; }
+
+// The value is empty if `key` is only the bound of a table, and may itself be lost.
+ChangeId FirstChangeAfter(const StoredKey& key, std::string_view value) {
+  if (value.empty()) return key.change;
+  if (key.kind == StoredKey::Kind::kRecord) return Following(key.change);
+  RunReader run(value);
+  int32_t places = 0;
+  for (std::string_view record; run.Next(&record);) ++places;
+  return Following(ChangeAt(key.change, places));
+}
+
+ChangeRange HoleOf(const TableGap& gap, Revision compacted, Revision current) {
+  ChangeRange hole{.from = {.revision = Revision(2)}, .to = {.revision = current + 1}};
+  if (const std::optional<StoredKey> key = DecodeStoredKey(gap.after_key.value_or("")))
+    hole.from = FirstChangeAfter(*key, gap.after_value);
+  if (const std::optional<StoredKey> key = DecodeStoredKey(gap.before_key.value_or(""))) {
+    // The marks of a run come before it, and a key that ends a table may be lost with its run.
+    const bool includes_run = key->change.revision < compacted || gap.is_at_end;
+    hole.to = std::min(hole.to, includes_run ? Following(ChangeAt(key->change, kPlaceMax)) : key->change);
+  }
+  return hole;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<DamagedState>> DamagedState::Open(const std::string& database,
+                                                                 const std::string& scratch) {
+  auto state = std::make_unique<DamagedState>();
+  const std::string links = scratch + "/files";
+  KEEL_RETURN_IF_ERROR(LinkFiles(database, links));
+  state->index_path_ = links + "/index";
+  KEEL_ASSIGN_OR_RETURN(const std::vector<ListedTable> tables, state->FindTables(links));
+  std::map<std::string, std::vector<std::string>> paths;
+  for (const ListedTable& table : tables) {
+    KEEL_ASSIGN_OR_RETURN(const std::string family, state->Probe(links, table));
+    paths[family].push_back(links + "/" + table.name);
+  }
+  rocksdb::Env* const env = state->prober_.env();
+  KEEL_ASSIGN_OR_RETURN(const TableSet meta,
+                        TableSet::Open(paths[rocksdb::kDefaultColumnFamilyName], scratch + "/meta", env));
+  KEEL_RETURN_IF_ERROR(state->ReadMeta(database, meta));
+  KEEL_ASSIGN_OR_RETURN(state->history_, TableSet::Open(paths[kHistoryFamily], scratch + "/history", env));
+  KEEL_RETURN_IF_ERROR(state->FindRevisions());
+  return state;
+}
+
+absl::StatusOr<std::vector<ListedTable>> DamagedState::FindTables(const std::string& links) {
+  KEEL_ASSIGN_OR_RETURN(std::vector<std::string> present, Disk::Real().List(links));
+  std::erase_if(present, [](const std::string& name) { return !name.ends_with(".sst"); });
+  absl::StatusOr<std::vector<ListedTable>> listed = ListTables(links);
+  if (!listed.ok() && !absl::IsDataLoss(listed.status())) return listed;
+  // A manifest that has lost its end names none of the later tables, and perhaps some that those have replaced.
+  const auto is_present = [&](const ListedTable& table) { return std::ranges::count(present, table.name) > 0; };
+  if (listed.ok()) {
+    const auto found = static_cast<size_t>(std::ranges::count_if(*listed, is_present));
+    if (found == present.size() || (found == listed->size() && found > 0)) return listed;
+  }
+  // Nothing tells whether these are all the tables.
+  damaged_files_.emplace_back("the manifest");
+  history_gaps_.emplace_back();
+  meta_gaps_.emplace_back();
+  std::vector<ListedTable> tables;
+  tables.reserve(present.size());
+  for (const std::string& name : present) tables.push_back({.name = name});
+  return tables;
+}
+
+absl::StatusOr<std::string> DamagedState::Probe(const std::string& links, const ListedTable& table) {
+  const std::string path = links + "/" + table.name;
+  absl::StatusOr<ProbedTable> probed = prober_.Probe(path);
+  if (!probed.ok() && !absl::IsDataLoss(probed.status())) return probed.status();
+  const bool is_listed = !table.family.empty();
+  // A table of another state has sound checksums too.
+  uint64_t bytes = 0;
+  if (!probed.ok() || (is_listed && prober_.env()->GetFileSize(path, &bytes).ok() && bytes != table.bytes))
+    probed = ProbedTable{.family = "", .gaps = {{.is_at_end = true}}};
+  if (!probed->gaps.empty()) damaged_files_.push_back(table.name);
+  if (!is_listed) return probed->family;
+  for (TableGap& gap : probed->gaps) {
+    gap.after_key = gap.after_key.value_or(table.first_key);
+    gap.before_key = gap.before_key.value_or(table.last_key);
+    (table.family == kHistoryFamily ? history_gaps_ : meta_gaps_).push_back(std::move(gap));
+  }
+  return probed->family;
+}
+
+absl::Status DamagedState::ReadMeta(const std::string& database, const TableSet& tables) {
+  const std::unique_ptr<EngineIterator> it = tables.NewIterator();
+  for (it->SeekToFirst(); it->Valid(); it->Next()) meta_.emplace(it->key(), it->value());
+  KEEL_RETURN_IF_ERROR(it->status("scan of meta"));
+  if (const auto format = meta_.find(kFormatKey); format != meta_.end())
+    KEEL_RETURN_IF_ERROR(CheckFormat(database, format->second));
+  if (const auto point = meta_.find(kPointKey); point != meta_.end()) point_ = DecodePoint(point->second);
+  if (!point_.has_value() && has_sound_meta()) meta_gaps_.emplace_back();
+  return absl::OkStatus();
+}
+
+absl::Status DamagedState::FindRevisions() {
+  if (point_.has_value()) {
+    current_ = point_->current;
+    compacted_ = point_->compact;
+  }
+  if (const auto ranges = meta_.find(kCompactRangesKey); ranges != meta_.end())
+    compacted_ = std::max(compacted_, RevisionMap::Decode(ranges->second).value_or(RevisionMap()).Highest());
+  if (!has_sound_meta()) {
+    const std::unique_ptr<RecordCursor> cursor = Records();
+    for (; cursor->valid(); cursor->Next()) current_ = std::max(current_, cursor->change().revision);
+    KEEL_RETURN_IF_ERROR(cursor->status());
+    for (const TableGap& gap : history_gaps_) {
+      const std::optional<StoredKey> key = DecodeStoredKey(gap.before_key.value_or(""));
+      if (key.has_value() && key->change.revision > current_) current_ = ChangeAt(key->change, kPlaceMax).revision;
+    }
+    compacted_ = current_;
+  }
+  for (const TableGap& gap : history_gaps_) holes_.push_back(HoleOf(gap, compacted_, current_));
+  return absl::OkStatus();
+}
+
+bool DamagedState::Sees(ChangeId change) const {
+  const auto hides = [change](const ChangeRange& hole) { return hole.from <= change && change < hole.to; };
+  return change.revision <= current_ && std::ranges::none_of(holes_, hides);
+}
+
+bool DamagedState::MayLack(std::string_view meta_key) const {
+  return std::ranges::any_of(meta_gaps_, [meta_key](const TableGap& gap) {
+    return gap.after_key <= meta_key && (!gap.before_key.has_value() || meta_key <= *gap.before_key);
+  });
+}
+
+}  // namespace keel::storage
