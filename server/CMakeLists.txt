@@ -71,7 +71,7 @@ server_unit(member . repair)
 server_unit(member restore)
 server_unit(member start joining)
 target_link_libraries(keel_server_member
-  PUBLIC keel_server_layers keel_server_upkeep keel_storage_import
+  PUBLIC keel_server_layers keel_server_upkeep keel_storage_import keel_storage_salvage
   PRIVATE keel_certificate keel_checkup OpenSSL::Crypto)
 
 keel_inline_more(keel_server_transport keel_server_cluster keel_server_store keel_server_frontend keel_server_layers)

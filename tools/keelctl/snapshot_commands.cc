@@ -183,6 +183,8 @@ struct RestoreFlags {
   bool skip_hash_check = false;
   bool drop_auth = false;
   std::vector<std::string> identity_files;
+  std::vector<std::string> fill_from;
+  bool skip_damaged = false;
 };
 
 Outcome RunRestore(Context& context, const RestoreFlags& flags,
@@ -191,6 +193,12 @@ Outcome RunRestore(Context& context, const RestoreFlags& flags,
       .file = flags.file, .skip_hash_check = flags.skip_hash_check, .drop_auth = flags.drop_auth};
   options.identity_files = flags.identity_files;
   if (Outcome refused = flags.cluster.Resolve(&options); refused.code != kExitOk) return refused;
+  options.fill_from = flags.fill_from;
+  options.skips_damage = flags.skip_damaged;
+  if (options.skips_damage || !options.fill_from.empty()) {
+    if (options.keeps_leases) return Outcome::BadArguments("--keep-leases goes with neither --fill-from nor --skip-damaged");
+    options.advances_revision = options.bump_revision == 0;
+  }
   // An import that keeps the revisions is a planned move, which clients are meant to outlive.
   options.keeps_leases |= restore == server::RestoreEtcdSnapshot && !options.advances_revision && options.bump_revision == 0;
   // The replay would log old alarms and membership changes as if they happened now.
@@ -261,6 +269,12 @@ void AddRestoreFlags(CLI::App* command, RestoreFlags* flags) {
   AddIdentityFlag(command, &flags->identity_files);
   command->add_flag("--skip-hash-check", flags->skip_hash_check,
                     "accept a file that has no SHA-256 checksum at its end");
+  if (command->get_name() != "restore") return;
+  command
+      ->add_option("--fill-from", flags->fill_from,
+                   "take what a damaged directory lacks from this backup or stopped member's directory; may be repeated")
+      ->allow_extra_args(false);
+  command->add_flag("--skip-damaged", flags->skip_damaged, "accept the loss of what a damaged directory still lacks");
 }
 
 }  // namespace

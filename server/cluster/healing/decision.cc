@@ -569,6 +569,7 @@ class StartRules {
     std::string reason = absl::StrCat(now_.damage, ". ", advice);
     if (own_.archived_index() > 0) absl::StrAppend(&reason, ". The archive reaches entry ", own_.archived_index());
     if (HasLogForRestore(own_)) absl::StrAppend(&reason, ". To lose least, ", HowToUseLog(own_, {}, own_));
+    if (HasStateToSalvage(own_)) absl::StrAppend(&reason, ". Otherwise ", HowToUseDamagedState(own_, {}, nullptr));
     if (!own_.loss_token().empty() && IsOutage()) {
       absl::StrAppend(&reason, ". To go on with what is left up to entry ", own_.last_index(),
                       ", at the risk of losing acknowledged writes, start this member once with --accept-data-loss=",

@@ -98,7 +98,42 @@ SetAsideData BestSetAsideData(const Fellows& fellows) {
   return {keeper.name(), index, " keeps a later state, which", "the folder state/" + keeper.later_state_folder()};
 }
 
+// `log_holder` has a log that keeps more than any token, or is null.
+void AdviseDamagedState(const Fellows& fellows, const joining::Standing* log_holder, WayOut* way) {
+  const joining::Standing* const damaged = fellows.Newest(HasStateToSalvage);
+  const bool is_only_source = fellows.Newest(HasToken) == nullptr && BeatsOtherRestores(1, fellows);
+  if (damaged == nullptr || (log_holder == nullptr && !is_only_source)) return;
+  std::vector<const joining::Standing*> further = fellows.all();
+  std::erase_if(further, [damaged](const joining::Standing* each) {
+    return each == damaged || each->founding_id() != damaged->founding_id() ||
+           !(HasStateToSalvage(*each) || HasState(*each));
+  });
+  std::ranges::sort(further, {}, &joining::Standing::name);
+  absl::StrAppend(&way->advice, HowToUseDamagedState(*damaged, further, log_holder), ". Only if that loses too much, ");
+}
+
 }  // namespace
+
+bool HasStateToSalvage(const joining::Standing& member) {
+  const bool has_remains = member.state() == joining::Standing::DAMAGED ||
+                           member.state() == joining::Standing::DOUBTFUL ||
+                           (member.state() == joining::Standing::MISSING && member.has_state_remains());
+  return has_remains && !member.is_outside() && !member.is_outdated();
+}
+
+std::string HowToUseDamagedState(const joining::Standing& member, const std::vector<const joining::Standing*>& further,
+                                 const joining::Standing* log_holder) {
+  const bool has_log = member.log() != joining::Standing::MISSING;
+  std::string how = absl::StrCat("run `keelctl snapshot restore` on the ", has_log ? "data directory" : "folder state",
+                                 " of ", member.name(), ", with ");
+  if (log_holder != nullptr && log_holder != &member)
+    absl::StrAppend(&how, "--with-log for the directory of ", log_holder->name(), ", and ");
+  how += "--fill-from for any backup";
+  for (const joining::Standing* const other : further)
+    absl::StrAppend(&how, " and for the directory of ", other->name());
+  absl::StrAppend(&how, " ", kRestoreSection, ". That keeps what can still be read, and asks before it loses anything");
+  return how;
+}
 
 bool HasLogForRestore(const joining::Standing& member) {
   return member.log() != joining::Standing::MISSING && !member.is_outside() && !member.is_outdated() &&
@@ -150,15 +185,16 @@ void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
   }
   const SetAsideData aside = BestSetAsideData(fellows);
   const joining::Standing* const restored = fellows.RestoredBeyond(aside.index);
-  if (const joining::Standing* const holder =
-          BestLogForRestore(fellows, restored != nullptr ? restored->applied_index() : aside.index);
-      holder != nullptr) {
+  const joining::Standing* const holder =
+      BestLogForRestore(fellows, restored != nullptr ? restored->applied_index() : aside.index);
+  if (holder != nullptr) {
     absl::StrAppend(&way->advice, HowToUseLog(*holder, FurtherLogsFor(*holder, fellows), fellows.BestArchivist()));
     if (aside.index != 0 && aside.index >= std::max(holder->log_start(), holder->resumes_after()))
       absl::StrAppend(&way->advice, "; `keelctl snapshot restore` takes ", aside.source, " of ", aside.member,
                       " as such a backup");
     way->advice += ". Only if that fails, ";
   }
+  if (holder != nullptr || aside.index == 0) AdviseDamagedState(fellows, holder, way);
   if (aside.index == 0) return;
   way->former_member = aside.member;
   absl::StrAppend(&way->finding, "; ", aside.member, aside.finding, " reaches entry ", aside.index);

@@ -18,6 +18,12 @@ bool HasLogForRestore(const joining::Standing& member);
 std::string HowToUseLog(const joining::Standing& member, const std::vector<const joining::Standing*>& further,
                         const joining::Standing& archivist);
 
+// Returns true if a restore may read a part of the member's state, which is not sound. HowToUseDamagedState() names
+// that restore. The states of the `further` members may fill its holes, and `log_holder` may be null.
+bool HasStateToSalvage(const joining::Standing& member);
+std::string HowToUseDamagedState(const joining::Standing& member, const std::vector<const joining::Standing*>& further,
+                                 const joining::Standing* log_holder);
+
 // Appends those restores to the advice. They need data that no member can check, so another step must follow them.
 void AdviseBetterRestores(const Fellows& fellows, WayOut* way);
 

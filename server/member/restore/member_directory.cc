@@ -5,11 +5,13 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "server/member/joining/join_file.h"
+#include "server/member/restore/damaged_directory.h"
 #include "server/member/restore/former_log.h"
 #include "storage/data_dir.h"
 #include "storage/disk.h"
@@ -88,8 +90,7 @@ std::string FindLaterState(const std::string& state_dir, uint64_t reached, const
 
 }  // namespace
 
-absl::StatusOr<Restored> RestoreMemberDirectory(RestoreOptions options) {
-  const std::string source = options.file;
+absl::StatusOr<MemberState> FindMemberState(const std::string& source) {
   std::error_code error;
   const fs::path real = fs::canonical(source, error);
   const bool is_state = fs::exists(real / "CURRENT", error);
@@ -104,26 +105,38 @@ absl::StatusOr<Restored> RestoreMemberDirectory(RestoreOptions options) {
         absl::StrCat(source, " is a directory without a member's state; name a backup, or a stopped member's data ",
                      "directory. An archive needs `keelctl restore --from`, and a log alone needs --with-log"));
   }
-  const bool warns = is_state && !is_set_aside && options.with_logs.empty();
-  if (!is_state) {
+  return MemberState{state_dir, *generation, is_state, is_set_aside};
+}
+
+absl::StatusOr<Restored> RestoreMemberDirectory(RestoreOptions options) {
+  const std::string source = options.file;
+  KEEL_ASSIGN_OR_RETURN(const MemberState state, FindMemberState(source));
+  const bool warns = state.is_alone && !state.is_set_aside && options.with_logs.empty();
+  if (!state.is_alone) {
     if (const absl::Status log = FindFormerLogs({source}, options.keys).status(); !log.ok()) {
       return absl::FailedPreconditionError(
           absl::StrCat("the log of ", source, " cannot be used (", log.message(),
                        "). If its --wal-dir has moved, point the link log ",
-                       "of the data directory at it. To go on without that log, restore ", state_dir));
+                       "of the data directory at it. To go on without that log, restore ", state.dir));
     }
+    std::error_code error;
     std::erase_if(options.with_logs, [&](const std::string& log) { return fs::equivalent(log, source, error); });
     options.with_logs.insert(options.with_logs.begin(), source);
     options.has_own_log = true;
   }
+  storage::SalvageLoss loss;
+  options.loss = &loss;
   const auto unpack = [&](const std::string& dir) {
-    const absl::Status status = UnpackGeneration(*generation, dir, options.keys);
+    absl::Status status = UnpackGeneration(state.generation, dir, options.keys);
+    if (absl::IsDataLoss(status) || storage::IsDeviceError(status))
+      status = SalvageGeneration(options, state.generation, dir, &loss);
     if (status.ok()) return absl::OkStatus();
     return absl::Status(status.code(), absl::StrCat("the state of ", source, ": ", status.message()));
   };
   KEEL_ASSIGN_OR_RETURN(Restored restored, RestoreState(options, unpack));
-  if (!is_state) restored.later_state = FindLaterState(state_dir, restored.last_log_index, options.keys);
+  if (!state.is_alone) restored.later_state = FindLaterState(state.dir, restored.last_log_index, options.keys);
   if (warns) restored.log_warning = "a state on disk lacks the last writes, which only a log has (--with-log)";
+  restored.loss = std::move(loss);
   return restored;
 }
 

@@ -254,7 +254,10 @@ absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& l
   }
   // All sides of a cluster share the state with which it has begun, in which no member has started yet.
   const bool is_origin = std::ranges::all_of(store->members(), [](const auto& each) { return each.name.empty(); });
-  KEEL_ASSIGN_OR_RETURN(const bool is_compared, ReplayAndCompare(best, logs, options.keys, store));
+  // A state that has lost something has another hash than any member has noted.
+  const bool has_loss = options.loss != nullptr && !options.loss->is_none();
+  KEEL_ASSIGN_OR_RETURN(const bool is_compared,
+                        ReplayAndCompare(best, has_loss ? FormerCluster() : logs, options.keys, store));
   if (restored->log_warning.empty()) {
     KEEL_ASSIGN_OR_RETURN(restored->log_warning,
                           WhyTailMayBeReplaced(options, logs, best, store->membership().voters.size()));
@@ -262,6 +265,12 @@ absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& l
   if (is_compared || is_origin || (has_own_log && logs.size() == 1)) return absl::OkStatus();
   restored->is_log_unchecked = true;
   if (options.trusts_logs) return absl::OkStatus();
+  if (has_loss) {
+    return UnusableLog(
+        *newest.source,
+        "cannot be compared with a state that has lost writes; if all of these directories are of one "
+        "cluster, and its members have not served after a start on empty or older data, add --trust-log");
+  }
   return UnusableLog(
       *newest.source,
       absl::StrCat(

@@ -111,14 +111,15 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
   KEEL_RETURN_IF_ERROR(unpack(unpacked));
   KEEL_RETURN_IF_ERROR(store->Install(unpacked));
   const auto adjust = [&] { return AdjustState(options, store.get(), restored); };
-  if (!options.with_logs.empty()) KEEL_RETURN_IF_ERROR(ReplayMemberLogs(options, adjust, store.get(), restored));
+  if (!options.with_logs.empty() && (options.loss == nullptr || options.loss->has_position))
+    KEEL_RETURN_IF_ERROR(ReplayMemberLogs(options, adjust, store.get(), restored));
   KEEL_RETURN_IF_ERROR(adjust());
   // Such a distance means that the cluster has been restored or recovered since the backup.
   constexpr int64_t kLostRevisionsMax = 1'000'000'000;
   if (store->current_revision().value() < options.archived_revision - kLostRevisionsMax) {
     return absl::FailedPreconditionError(absl::StrCat(
-        "the backup is at revision ", store->current_revision().value(),
-        ", but the archive has reached revision ", options.archived_revision,
+        "the backup is at revision ", store->current_revision().value(), ", but the archive has reached revision ",
+        options.archived_revision,
         "; mount the members' volumes, restore from the archive, or name another --archive-dir to give its writes up. "
         "The archive gives the cluster that wrote last; docs/outage.md, step 4, says how to undo a mistaken restore"));
   }
@@ -347,6 +348,12 @@ absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options) {
   KEEL_RETURN_IF_ERROR(CheckTarget(options.data_dir));
   if (std::error_code ignored; options.identity_files.empty() && fs::is_directory(options.file, ignored))
     return RestoreMemberDirectory(options);
+  if (options.skips_damage || !options.fill_from.empty()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--fill-from and --skip-damaged need a member's directory in the place of the backup, and no "
+                     "--identity; they cannot mend ",
+                     BackupName(options.file)));
+  }
   if (SourceOf(options).is_streamed()) {
     return Restore(options, [&](const std::string& dir) { return UnpackStreamed(options, dir); });
   }

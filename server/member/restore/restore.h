@@ -13,6 +13,7 @@
 #include "server/member/config.h"
 #include "server/upkeep/archive/location.h"
 #include "storage/import/etcd_snapshot.h"
+#include "storage/salvage/salvage.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
@@ -32,12 +33,12 @@ struct RestoreOptions {
   bool drop_auth = false;  // Import only.
   // These files hold the age identities that decrypt a backup or an archive. With any, a plain backup is refused.
   std::vector<std::string> identity_files;
-  archive::ByteProgress progress;  // It reports downloads, decryption and checks, and may be null.
-  int64_t archived_revision = 0;   // A restore of a much older state is refused.
-  bool advances_revision = false;  // The first start skips all revisions that may have been used.
-  int64_t used_revision = 0;       // The advance passes this revision, whatever the clock says.
-  bool keeps_leases = false;  // Clients may go on renewing, and new locks do not wait.
-  bool ends_migration = false;  // A state from before the cut-over of a migration serves clients.
+  archive::ByteProgress progress;           // It reports downloads, decryption and checks, and may be null.
+  int64_t archived_revision = 0;            // A restore of a much older state is refused.
+  bool advances_revision = false;           // The first start skips all revisions that may have been used.
+  int64_t used_revision = 0;                // The advance passes this revision, whatever the clock says.
+  bool keeps_leases = false;                // Clients may go on renewing, and new locks do not wait.
+  bool ends_migration = false;              // A state from before the cut-over of a migration serves clients.
   std::vector<std::string> with_logs = {};  // The logs in these directories go on from the backup (member_log.h).
   bool has_own_log = false;                 // The first of them is that of the member whose state is restored.
   bool trusts_logs = false;                 // Those logs need no hash that proves it.
@@ -45,6 +46,10 @@ struct RestoreOptions {
   std::string wal_dir = {};                 // The log is linked to it. It must not exist, or be empty.
   // Gets the state after `with_logs`, if those are of the backup's own cluster. May be null.
   std::function<absl::Status(storage::StateStore*)> after_logs = nullptr;
+  // These apply if `file` is a member's directory whose state is damaged (damaged_directory.h).
+  std::vector<std::string> fill_from = {};
+  bool skips_damage = false;
+  const storage::SalvageLoss* loss = nullptr;  // Unpacking fills it in. May be null.
 };
 
 struct Restored {
@@ -54,10 +59,11 @@ struct Restored {
   int64_t keys = 0;  // Live.
   int64_t leases = 0;
   bool has_ended_migration = false;
-  uint64_t last_log_index = 0;  // The last entry that was taken from `with_logs`, or zero.
-  std::string log_warning = {};  // It says why those logs may have had later entries.
-  std::string later_state = {};  // This folder beside the restored state has applied more entries.
+  uint64_t last_log_index = 0;    // The last entry that was taken from `with_logs`, or zero.
+  std::string log_warning = {};   // It says why those logs may have had later entries.
+  std::string later_state = {};   // This folder beside the restored state has applied more entries.
   bool is_log_unchecked = false;  // The restore has relied on `trusts_logs`.
+  storage::SalvageLoss loss = {};
 };
 
 // Keys with their history, versions and leases are kept; leases begin anew with their whole time to live. Members,

@@ -283,6 +283,7 @@ absl::Status FoundData::LookAtState() {
                                             : OpenBesideLaterStates(dir);
   if (absl::IsDataLoss(store.status()) || storage::IsDeviceError(store.status())) {
     found_.own.set_state(IsAbsence(store.status().message()) ? Standing::MISSING : Standing::DAMAGED);
+    found_.own.set_has_state_remains(current.ok() && current->has_value());
     AddDamage(store.status().message());
     return absl::OkStatus();
   }

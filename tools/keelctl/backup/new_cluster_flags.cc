@@ -3,8 +3,29 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/member/restore/damaged_directory.h"
+#include "tools/keelctl/text.h"
 
 namespace keel::ctl {
+namespace {
+
+void ReportSalvage(Context& context, const server::Restored& restored) {
+  const storage::SalvageLoss& loss = restored.loss;
+  if (loss.is_none()) {
+    if (!loss.damaged_files.empty()) context.err << "the damage has cost only the history; all keys are restored\n";
+    return;
+  }
+  for (const std::string& sentence : server::DescribeLoss(loss)) context.err << "Warning: " << sentence << "\n";
+  if (restored.last_log_index != 0) {
+    context.err << "Warning: a write in the log that depends on a lost one may have had another outcome, and so may "
+                   "later ones that compare revisions\n";
+  }
+  for (const std::string& key : loss.missing_keys) context.err << "missing: " << Printable(key) << "\n";
+  for (const std::string& key : loss.older_keys) context.err << "older value: " << Printable(key) << "\n";
+  for (const std::string& key : loss.revived_keys) context.err << "perhaps deleted: " << Printable(key) << "\n";
+}
+
+}  // namespace
 
 void NewClusterFlags::AddTo(CLI::App* command) {
   command->add_option("--data-dir", data_dir, "the directory to make (default NAME.keel)");
@@ -70,6 +91,7 @@ Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
 }
 
 void ReportRestored(Context& context, const server::RestoreOptions& options, const server::Restored& restored) {
+  ReportSalvage(context, restored);
   if (restored.last_log_index != 0) context.err << "replayed the log to entry " << restored.last_log_index << "\n";
   if (!restored.log_warning.empty())
     context.err << "Warning: " << restored.log_warning << "; add the logs of the other members, if there are any\n";

@@ -1,0 +1,22 @@
+#pragma once
+
+// Restores a member's directory whose state is damaged. Other states may fill its holes, and the operator has to
+// accept whatever else is lost. storage/salvage/README.md has the rules.
+
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "server/member/restore/restore.h"
+#include "storage/salvage/salvage.h"
+
+namespace keel::server {
+
+// Puts what is left of `generation` into `dir`, and fills in `loss`. Fails unless `options` accept that loss.
+absl::Status SalvageGeneration(const RestoreOptions& options, const std::string& generation, const std::string& dir,
+                               storage::SalvageLoss* loss);
+
+// Returns a sentence for each kind of loss. They do not name the keys.
+std::vector<std::string> DescribeLoss(const storage::SalvageLoss& loss);
+
+}  // namespace keel::server

@@ -1,0 +1,163 @@
+"""A restore keeps what is left of damaged states, and names what it loses (docs/outage.md, "From a damaged state")."""
+
+import base64
+import os
+import pathlib
+import random
+import shutil
+
+from harness import b64, write
+from outage_test import OutageCase, kill
+from with_log_test import restore
+
+KEYS = [f"k{number}" for number in range(9)]
+
+
+def value_of(key):
+    """The value fills a block, and its end is too far in to get into the table's dictionary."""
+    return random.Random(key).randbytes(10000)
+
+
+def files_of(member):
+    return {file: file.read_bytes() for file in pathlib.Path(member.name).rglob("*") if file.is_file()}
+
+
+def tables_of(member):
+    return sorted(pathlib.Path(member.name).glob("state/gen-*/*.sst"), key=lambda table: table.stat().st_size)
+
+
+def flip(file, offset):
+    content = bytearray(file.read_bytes())
+    content[offset] ^= 0x5A
+    file.write_bytes(content)
+
+
+def spoil(member, text):
+    table = max(table for table in tables_of(member) if text in table.read_bytes())
+    flip(table, table.read_bytes().index(text))
+
+
+def spoil_value(member, key):
+    spoil(member, value_of(key)[9000:9020])
+
+
+def salvage(member, *flags, log=""):
+    return restore(member, "snapshot", "restore", member.name, *flags, log=log)
+
+
+class DamagedStateTest(OutageCase):
+    def fill(self, count, *flags):
+        """Returns running members that have KEYS in their tables."""
+        members = self.launch(*self.static(count, *flags))
+        self.put(members[0], "first")
+        for key in KEYS:
+            members[0].call("kv/put", key=b64(key), value=b64(value_of(key)))
+        self.assertTrue(all(self.has(member, KEYS[-1]) for member in members))
+        for member in members:
+            member.stop()
+        return self.launch(*members)
+
+    def crash(self, *members):
+        """Leaves the key `kept` only in the logs."""
+        self.put(members[0])
+        self.assertTrue(all(map(self.has, members)))
+        kill(*members)
+
+    def wrong_keys(self, member):
+        self.ready(member)
+        pairs = member.call("kv/range", key=b64("k"), range_end=b64("l"))["kvs"]
+        found = {base64.b64decode(pair["key"]).decode(): base64.b64decode(pair.get("value", "")) for pair in pairs}
+        expected = {"kept": b"", **{key: value_of(key) for key in KEYS}}
+        return sorted(key for key in {*found, *expected} if found.get(key) != expected.get(key))
+
+    def test_a_single_member_loses_only_the_damaged_block_and_only_with_consent(self):
+        (a,) = self.fill(1)
+        self.crash(a)
+        spoil_value(a, "k4")
+        self.refuses(a, "run `keelctl snapshot restore` on the data directory")
+        files = files_of(a)
+        self.assertRegex(salvage(a), r"damage in \d+.sst: writes of the revisions 6 to 7 may be lost.* --skip-damaged")
+        self.assertIn("restored 10 keys", salvage(a, "--skip-damaged"))
+        self.assertEqual(files_of(a), files)
+        self.assertEqual(self.wrong_keys(*self.launch(a)), ["k4"])
+        self.assertIn("compacted", a.ctl("get", "k1", "--rev=5").text)
+        a.do("scrub")
+
+    def test_members_with_different_damage_lose_nothing(self):
+        a, b, c = members = self.fill(3)
+        self.crash(*members)
+        for member, key in zip(members, ("k1", "k4", "k7")):
+            spoil_value(member, key)
+            member.launch()
+        self.advice(r"on the data directory of \S+, with .*--fill-from for any backup and for the directory", *members)
+        self.assertIn("a member runs on", restore(a, "snapshot", "restore", b.name, log=""))
+        kill(*members)
+        for member in members:
+            said = restore(member, "snapshot", "restore", a.name, f"--fill-from={b.name}", log=c.name)
+            self.assertIn("all keys are restored", said)
+        self.assertEqual([self.wrong_keys(member) for member in self.launch(*members)], [[], [], []])
+
+    def test_an_old_backup_fills_an_encrypted_state(self):
+        write("key", b64(os.urandom(32)))
+        (a,) = self.fill(1, "--encryption-key-file=key")
+        a.do("snapshot", "save", "backup")
+        a.do("namespace", "set", "k", "--max-keys=100")
+        self.crash(a)
+        flip(tables_of(a)[-1], 50000)
+        self.assertIn("is encrypted", salvage(a, "--skip-damaged"))
+        self.assertIn("all keys are restored", salvage(a, "--encryption-key-file=key", "--fill-from=backup"))
+        self.assertEqual(self.wrong_keys(*self.launch(a)), [])
+
+    def test_the_index_names_the_keys_of_a_block_that_the_member_has_found_damaged(self):
+        (a,) = self.fill(1)
+        a.call("kv/put", key=b64("k1"), value=b64(value_of("later")))
+        self.put(a)
+        a.stop()
+        self.launch(a)
+        spoil_value(a, "k4")
+        spoil_value(a, "later")
+        self.assertIn("is damaged", a.ctl("scrub").text)
+        a.stop()
+        self.assertIn("missing: k4\nolder value: k1\n", salvage(a, "--skip-damaged"))
+
+    def test_the_log_makes_up_for_the_last_table_of_meta(self):
+        (a,) = self.fill(1)
+        self.crash(a)
+        spoil(a, b"point")
+        self.assertIn("users, roles and namespaces may be missing", salvage(a))
+        self.assertIn("replayed the log", salvage(a, "--skip-damaged"))
+        self.assertEqual(self.wrong_keys(*self.launch(a)), [])
+
+    def test_the_keys_outlast_all_of_meta(self):
+        (a,) = self.fill(1)
+        self.crash(a)
+        for table in tables_of(a)[:-1]:
+            table.unlink()
+        a.launch()
+        self.advice("mount the state.* run `keelctl snapshot restore` on the data directory", a)
+        a.stop()
+        self.assertIn("any writes after revision 11 are lost", salvage(a, "--skip-damaged"))
+        self.assertEqual(self.wrong_keys(*self.launch(a)), ["kept"])
+
+    def test_damage_anywhere_in_the_manifest_costs_no_key(self):
+        (a,) = self.fill(1)
+        self.crash(a)
+        (manifest,) = pathlib.Path(a.name).glob("state/gen-*/MANIFEST-*")
+        content = manifest.read_bytes()
+        for offset in range(0, len(content), len(content) // 7):
+            for spoilt in content[:offset], content[:offset] + b"\xa5" + content[offset + 1 :]:
+                manifest.write_bytes(spoilt)
+                self.assertIn("restored 11 keys", salvage(a, "--skip-damaged"), offset)
+                shutil.rmtree(f"{a.name}.restored")
+
+    def test_the_flags_refuse_what_they_cannot_mend(self):
+        (a,) = self.fill(1)
+        (stranger,) = self.launch(*self.static(1))
+        self.put(stranger)
+        a.do("snapshot", "save", "backup")
+        a.stop()
+        spoil_value(a, "k4")
+        self.assertIn("need a member's directory", restore(a, "snapshot", "restore", "backup", "--skip-damaged", log=""))
+        self.assertIn("a member runs on", salvage(a, f"--fill-from={stranger.name}"))
+        stranger.stop()
+        self.assertIn("have different histories", salvage(a, f"--fill-from={stranger.name}", "--skip-damaged"))
