@@ -129,6 +129,7 @@ void NoteBranches(const std::vector<History>& branches, absl::Time now, History*
     const bool is_ahead = EndTime(std::ranges::max(UsableFilesOf(*history), {}, EndTime)) > now + kClockSkewMax;
     const bool is_contested = is_ahead || IsContested(*history, branch);
     if (is_contested) history->contested_id = BranchIdOf(*std::ranges::max(UsableFilesOf(*history), {}, EndIndex));
+    if (is_contested) history->rival_ids.push_back(branch.id);
     if (is_contested || !history->is_contested()) history->abandoned_id = branch.id;
   }
 }

@@ -40,10 +40,11 @@ struct ArchiveFile {
 struct History {
   uint64_t id = 0;  // The directory id of the member that wrote the oldest file.
   uint64_t cluster_id = 0;
-  std::vector<ArchiveFile> files;  // Sorted by last index, then by sequence. Never empty.
-  bool is_abandoned = false;       // See branches.h. The id of such a history is no directory's.
-  uint64_t abandoned_id = 0;       // The id of the last history that this one has left behind, or zero.
-  uint64_t contested_id = 0;       // The --history that selects this side of a contest (contest.h), or zero.
+  std::vector<ArchiveFile> files;        // Sorted by last index, then by sequence. Never empty.
+  bool is_abandoned = false;             // See branches.h. The id of such a history is no directory's.
+  uint64_t abandoned_id = 0;             // The id of the last history that this one has left behind, or zero.
+  uint64_t contested_id = 0;             // The --history that selects this side of a contest (contest.h), or zero.
+  std::vector<uint64_t> rival_ids = {};  // The ids of the branches that contest this history.
 
   bool is_contested() const { return contested_id != 0; }
   // Returns whether all files are in cold storage. Such a history counts as older than the others.

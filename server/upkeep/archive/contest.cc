@@ -31,6 +31,25 @@ bool HasPausedFor(const FileList& files, absl::Time begin, absl::Time end) {
   });
 }
 
+// Returns true if the writer of one of the `own` pieces was up while a copy of its directory served. A member stores
+// its uptime with each file, so the difference from the file before shows how long the process has run for this one.
+bool HasRunBeside(const FileList& own, const FileList& kept, const FileList& left) {
+  std::map<uint64_t, absl::Time> served;
+  for (const ArchiveFile* const file : left) {
+    absl::Time& time = served.try_emplace(file->name.directory_id, ServedTime(file)).first->second;
+    time = std::max(time, ServedTime(file));
+  }
+  std::map<std::pair<uint64_t, uint64_t>, absl::Duration> uptimes;
+  for (const ArchiveFile* const file : kept)
+    uptimes[{file->name.directory_id, file->name.sequence}] = file->header.running;
+  return std::ranges::any_of(own, [&](const ArchiveFile* file) {
+    const auto copy = served.find(file->name.directory_id);
+    const auto before = uptimes.find({file->name.directory_id, file->name.sequence - 1});
+    return copy != served.end() && before != uptimes.end() &&
+           EndTime(file) - (file->header.running - before->second) + kUpToDate < copy->second;
+  });
+}
+
 }  // namespace
 
 absl::Duration FindClockLead(FileList ours, FileList theirs) {
@@ -124,7 +143,12 @@ bool IsContested(const History& history, const History& branch) {
     const auto is_sibling = [file](const ArchiveFile* other) { return other->header.first == file->header.first; };
     return EndTime(file) + kUpToDate < file->header.first.time && std::ranges::any_of(kept, is_sibling);
   });
-  const bool may_overrule = !has_slow_clock && (!is_recovery || has_skipped || HasPausedFor(kept, forked, ended));
+  // Only the clocks say that files which lie before all of the branch are the later ones.
+  const bool lies_before = !is_recovery && !has_skipped &&
+                           FirstIndex(std::ranges::min(own, {}, FirstIndex)) < shared.index &&
+                           left.size() == branch_ids.size();
+  const bool may_overrule = !has_slow_clock && !lies_before && !HasRunBeside(own, kept, left) &&
+                            (!is_recovery || has_skipped || HasPausedFor(kept, forked, ended));
   const auto [first, last] = std::ranges::minmax(own, {}, ServedTime);
   return (ServedTime(first) < ended || !may_overrule) &&
          ServedTime(last) < std::max(ServedTime(first), ended) + kContestedFor;

@@ -34,10 +34,12 @@ History* FindBranch(uint64_t id, Catalog* catalog) {
 }
 
 absl::Status ContestError(const History& history) {
+  std::string rivals;
+  for (const uint64_t id : history.rival_ids) absl::StrAppend(&rivals, " or `--history ", IdText(id), "`");
   return absl::FailedPreconditionError(absl::StrCat(
       "two sides of the cluster have written into the archive at the same time, or the members' clocks disagree; "
       "compare them with `keelctl archive status`, and choose with `keelctl restore --history ",
-      IdText(history.contested_id), "` or `--history ", IdText(history.abandoned_id), "`"));
+      IdText(history.contested_id), "`", rivals));
 }
 
 absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selection) {

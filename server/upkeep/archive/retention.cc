@@ -125,6 +125,15 @@ absl::Status CheckLastPieces(const Location& dir, History* history) {
   return CheckFiles(dir, Checked::kHeader, unread);
 }
 
+// Returns true if a copy of the base's directory has taken one of these bases within the retention period. A time in
+// the future is that of a wrong clock.
+bool HasBaseOfReturnedSide(const FileList& expired, const RetentionRule& rule) {
+  return std::ranges::any_of(expired, [&rule](const ArchiveFile* file) {
+    return file->is_base() && file->is_usable() && file->name.directory_id == rule.origin.directory_id &&
+           EndTime(file) > rule.taken_by && EndTime(file) < rule.now + kClockSkewMax;
+  });
+}
+
 absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, History* history, Pruned* pruned) {
   std::optional<EndOfBranches> branches;
   for (auto base = history->files.rbegin(); base != history->files.rend(); ++base) {
@@ -140,7 +149,7 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
       KEEL_RETURN_IF_ERROR(CheckLastPieces(dir, history));
       KEEL_ASSIGN_OR_RETURN(branches, FindEndOfBranches(dir, *history));
     }
-    pruned->is_paused = !branches->Admits(&*base);
+    pruned->is_paused = !branches->Admits(&*base) || HasBaseOfReturnedSide(expired, rule);
     if (pruned->is_paused) continue;
     // Verifies this base before removing older files, because restores will depend on it.
     KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &*base));

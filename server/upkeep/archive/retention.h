@@ -21,6 +21,7 @@ struct RetentionRule {
   // The second limit protects against forward clock jumps.
   absl::Time taken_by;
   absl::Duration running_by = absl::InfiniteDuration();
+  absl::Time now = absl::InfiniteFuture();
 };
 
 struct Pruned {

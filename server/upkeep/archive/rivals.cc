@@ -43,9 +43,18 @@ bool Alternate(const FileList& a, const FileList& b) {
   return interrupts(first, second) && interrupts(second, first);
 }
 
+// Returns true if `late` has served after `early`, although it has begun before all entries of that one.
+bool HasReturnedBehind(const FileList& late, const FileList& early, const Chains& unforked) {
+  const auto bridges = [&](const FileList& bridge) {
+    return bridge.front()->name.directory_id != late.front()->name.directory_id && Bridges(bridge, late, early);
+  };
+  return FindClockLead(late, early) > kUpToDate && std::ranges::none_of(unforked, bridges);
+}
+
 // Returns true if two chains of one directory belong to different sides.
 bool AreRivals(const FileList& a, const FileList& b, const Chains& unforked) {
-  if (!Fork(a, b)) return Alternate(a, b);  // The retention may have removed the fork.
+  // The retention may have removed the fork.
+  if (!Fork(a, b)) return Alternate(a, b) || HasReturnedBehind(a, b, unforked) || HasReturnedBehind(b, a, unforked);
   FileList early = Without(a, b);
   FileList late = Without(b, a);
   if (early.empty() || late.empty()) return false;

@@ -344,7 +344,8 @@ void Sealer::StartJob() {
     pruned_at_ = now;
     job.retention = {.origin = OwnOrigin(),
                      .taken_by = expires ? time_of_day - options_.retention : absl::InfinitePast(),
-                     .running_by = running - options_.retention};
+                     .running_by = running - options_.retention,
+                     .now = time_of_day};
   }
   has_job_ = job.base.has_value() || job.retention.has_value();
   if (has_job_) parts_.base_writer->Enqueue(std::move(job));

@@ -3,6 +3,7 @@
 import glob
 import re
 import shutil
+import time
 
 from backups import restore_flags
 from harness import KEELCTL, must, run
@@ -66,13 +67,56 @@ class TwoSidesTest(OutageCase):
             member.stop()
         status = run(KEELCTL, "archive", "status", "archive").text
         self.assertEqual((len(re.findall("^history", status, re.M)), "gap" in status), (2, False), status)
+        self.assertCountEqual(self.restore_each_side("early", "kept", "more 3 9"), [["early", "kept"], ["early", "more 3 9"]])
+
+    def restore_each_side(self, *keys):
+        """Returns for each side that the refusal of a plain restore names which of the keys it has."""
         refusal = run(KEELCTL, "restore", "--from=archive", "--data-dir=refused").text
         sides = []
         for history in re.findall(r"--history (\w{16})", refusal):
             (member,) = self.static(1)
             must(KEELCTL, "restore", "--from=archive", f"--history={history}", *restore_flags(member))
-            sides.append([self.has(member, key) for _ in self.launch(member) for key in ("early", "kept", "more 3 9")])
-        self.assertCountEqual(sides, [[True, True, False], [True, False, True]], refusal)
+            sides.append([key for _ in self.launch(member) for key in keys if self.has(member, key)])
+        return sides
+
+    def start_copies_of_a_paused_member(self, count, *flags):
+        (original,) = self.launch(*self.static(1, "--archive-dir=archive", *flags))
+        self.put(original, "early")
+        self.wait(lambda: glob.glob("archive/*.base"))
+        original.pause()
+        clones = [self.static(1, "--archive-dir=archive", *flags)[0] for _ in range(count)]
+        for clone in clones:
+            shutil.copytree(original.name, clone.name)
+        return original, *self.launch(*clones)
+
+    def test_sides_that_overlap_within_one_piece_are_all_contested(self):
+        members = self.start_copies_of_a_paused_member(2, "--archive-interval=1h")
+        members[0].resume()
+        end = time.monotonic() + 3
+        while time.monotonic() < end:
+            for member in members:
+                self.put(member, member.name)
+        for member in members:
+            member.stop()
+        self.assertNotIn("abandoned", run(KEELCTL, "archive", "status", "archive").text)
+        names = [member.name for member in members]
+        self.assertCountEqual(self.restore_each_side(*names), [[name] for name in names])
+
+    def test_the_retention_spares_a_side_that_returns_behind_its_copy(self):
+        flags = "--archive-interval=200ms", "--archive-retention=2s", "--archive-base-interval=1s"
+        original, clone = self.start_copies_of_a_paused_member(1, *flags)
+        for _ in range(30):
+            self.put(clone, "other side")
+        self.wait(lambda: self.put(clone, "other side") or clone.log().count("removed expired files") > 2)
+        clone.stop()
+        bases = original.log().count("wrote a base")
+        original.resume()
+        self.put(original)
+        self.wait(lambda: original.log().count("wrote a base") > bases)
+        self.put(original)
+        self.wait(lambda: len(re.findall("(keeping|removed) expired files", original.log())) > 5)
+        original.stop()
+        self.assertCountEqual(self.restore_each_side("kept", "other side"), [["kept"], ["other side"]])
 
     def test_a_restarted_member_returns_to_its_majority_beside_copies_of_the_cluster(self):
         originals, _ = self.serve_beside_copies()

@@ -73,9 +73,13 @@ nlohmann::ordered_json MomentJson(const std::optional<archive::Moment>& moment) 
   return {{"time", archive::TimeText(moment->time)}, {"revision", moment->position.revision}};
 }
 
+bool IsRival(const archive::History& history, const archive::Catalog& catalog) {
+  return std::ranges::any_of(
+      catalog.histories, [&history](const auto& each) { return std::ranges::count(each.rival_ids, history.id) > 0; });
+}
+
 std::string RemarkOn(const archive::History& history, const archive::Catalog& catalog) {
-  const auto is_rival = [&history](const auto& each) { return each.is_contested() && each.abandoned_id == history.id; };
-  if (std::ranges::any_of(catalog.histories, is_rival)) return "; one of two contested sides";
+  if (IsRival(history, catalog)) return "; one of two contested sides";
   if (history.is_abandoned) return "; abandoned, because the cluster has gone on from an earlier state";
   if (!history.is_contested()) return "";
   return "; the other contested side, which needs --history " + archive::IdText(history.contested_id);
@@ -125,7 +129,11 @@ std::string ArchiveStatusJson(const archive::Catalog& catalog) {
     Json& out = histories.emplace_back();
     out["id"] = archive::IdText(history.id);
     out["cluster_id"] = archive::IdText(history.cluster_id);
-    if (history.is_abandoned) out["abandoned"] = true;
+    if (IsRival(history, catalog)) {
+      out["contested_id"] = archive::IdText(history.id);
+    } else if (history.is_abandoned) {
+      out["abandoned"] = true;
+    }
     if (history.is_contested()) out["contested_id"] = archive::IdText(history.contested_id);
     out["members"] = archive::MemberNames(history);
     out["bases"] = summary.bases;

@@ -30,8 +30,9 @@ absl::StatusOr<HashKvResponse> HashAtEnd(const server::archive::Plan& plan, cons
   if (!hash.ok()) {
     return absl::Status(
         hash.status().code(),
-        absl::StrCat(ends, ", for which the cluster gives no hash, so nothing was compared: ", hash.status().message(),
-                     "; if the archive holds several clusters, name this one with --history"));
+        absl::StrCat(
+            ends, ", for which the cluster gives no hash, so nothing was compared: ", hash.status().message(),
+            "; these files may be of another cluster or side, so try each --history of `keelctl archive status`"));
   }
   // Users, leases and namespaces change without a new revision.
   const bool is_complete =
@@ -40,7 +41,8 @@ absl::StatusOr<HashKvResponse> HashAtEnd(const server::archive::Plan& plan, cons
   return absl::OutOfRangeError(absl::StrCat(
       ends, " and entry ", end.position.index, ", longer ago than --max-lag, and the cluster has revision ",
       start.header.revision, " and entry ", start.raft_applied_index,
-      "; `keelctl doctor` shows whether it still archives, and --wait must exceed its --archive-interval"));
+      "; `keelctl doctor` shows whether it still archives, and --wait must exceed its --archive-interval. "
+      "Otherwise these files are of another side"));
 }
 
 // A hash covers the history since the last compaction, and the archive may not have the cluster's last one yet.
