@@ -49,6 +49,8 @@ struct CommandFamily {
   std::vector<std::string> (*downgrade_obstacles)(Overlay& keys, uint32_t target) = [](Overlay&, uint32_t) {
     return std::vector<std::string>();
   };
+  // Makes the family's records agree again after a restore has lost some of them. It grants and revokes no lease.
+  void (*mend)(Overlay& keys) = [](Overlay&) {};
 };
 
 // Makes a CommandFamily::parse of a parser that returns an optional request, and the function that executes it.

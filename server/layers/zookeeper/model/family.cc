@@ -5,6 +5,7 @@
 #include "base/status_macros.h"
 #include "raft/mutant.h"
 #include "server/layers/zookeeper/model/acl.h"
+#include "server/layers/zookeeper/model/mend.h"
 #include "server/layers/zookeeper/model/restore.h"
 #include "server/layers/zookeeper/model/writes.h"
 #include "storage/state/key_interval.h"
@@ -237,7 +238,8 @@ const CommandFamily& Family() {
                          .writers = "ZooKeeper's clients",
                          .advice = "leave them out, or delete them all with `keelctl zookeeper drop`",
                          .first_key = kHeadKey,
-                         .history_seconds = 300};
+                         .history_seconds = 300,
+                         .mend = MendTree};
   return family;
 }
 

@@ -22,15 +22,14 @@ int32_t NextVersion(int32_t version) { return version == kAnyVersion - 1 ? 0 : W
 
 int32_t BytesOf(const Data& data) { return data.has_value() ? static_cast<int32_t>(data->size()) : 0; }
 
-// Returns the key by which the node is found when it has to go, or an empty string for a persistent node.
+Children NoChildren(const Node& node) { return {.pzxid = node.czxid}; }
+
+}  // namespace
+
 std::string IndexKey(const std::string& path, const Node& node) {
   if (node.kind == Kind::kPersistent) return "";
   return (node.kind == Kind::kEphemeral ? EphemeralPrefix(node.owner) : kPerishablePrefix) + path;
 }
-
-Children NoChildren(const Node& node) { return {.pzxid = node.czxid}; }
-
-}  // namespace
 
 bool NodeFacts::HasPerished(int64_t now_millis) const {
   if (children.count > 0) return false;

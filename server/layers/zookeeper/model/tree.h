@@ -29,6 +29,8 @@ struct NodeFacts {
 // Also reads the data, unless `data` is null.
 std::optional<NodeFacts> LoadNode(Overlay& keys, std::string_view path, Data* data = nullptr);
 Children LoadChildren(Overlay& keys, std::string_view path, const Node& node);
+// Returns the key by which the node is found when it has to go, or an empty string for a persistent node.
+std::string IndexKey(const std::string& path, const Node& node);
 // Visits the keys and values in which a node is stored.
 void ForEachKeyOf(const WholeNode& whole, absl::FunctionRef<void(const std::string&, const std::string&)> visit);
 // Adds a node without touching its parent.
