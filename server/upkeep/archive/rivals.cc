@@ -67,7 +67,8 @@ bool AreRivals(const FileList& a, const FileList& b, const Chains& unforked) {
 
 Chains ChainsOfUnforked(const Directories& directories) {
   Chains unforked;
-  for (const auto& [id, chains] : directories) {
+  for (const auto& directory : directories) {
+    const Chains& chains = directory.second;
     const auto forks = [&chains](const FileList& chain) {
       return std::ranges::any_of(chains,
                                  [&chain](const FileList& other) { return &other != &chain && Fork(chain, other); });

@@ -62,11 +62,11 @@ class TwoSidesTest(OutageCase):
             for number in range(10):
                 self.put(clones[0], f"more {turn} {number}")
             pieces = len(glob.glob("archive/*.piece"))
-            self.wait(lambda: len(glob.glob("archive/*.piece")) >= pieces + 6)
+            self.wait(lambda pieces=pieces: len(glob.glob("archive/*.piece")) >= pieces + 6)
         for member in *originals, *clones:
             member.stop()
         status = run(KEELCTL, "archive", "status", "archive").text
-        self.assertEqual((len(re.findall("^history", status, re.M)), "gap" in status), (2, False), status)
+        self.assertEqual((len(re.findall("^history", status, re.MULTILINE)), "gap" in status), (2, False), status)
         self.assertCountEqual(self.restore_each_side("early", "kept", "more 3 9"), [["early", "kept"], ["early", "more 3 9"]])
 
     def restore_each_side(self, *keys):
