@@ -7,6 +7,7 @@
 #include "base/status_macros.h"
 #include "storage/disk.h"
 #include "storage/state/revision_map.h"
+#include "storage/state/rocks_scrub.h"
 #include "storage/state/state_format.h"
 
 namespace keel::storage {
@@ -39,12 +40,12 @@ ChangeRange HoleOf(const TableGap& gap, Revision compacted, Revision current) {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<DamagedState>> DamagedState::Open(const std::string& database,
-                                                                 const std::string& scratch) {
+                                                                 const std::string& scratch, Tables which) {
   auto state = std::make_unique<DamagedState>();
   const std::string links = scratch + "/files";
   KEEL_RETURN_IF_ERROR(LinkFiles(database, links));
   state->index_path_ = links + "/index";
-  KEEL_ASSIGN_OR_RETURN(const std::vector<ListedTable> tables, state->FindTables(links));
+  KEEL_ASSIGN_OR_RETURN(const std::vector<ListedTable> tables, state->FindTables(links, which));
   std::map<std::string, std::vector<std::string>> paths;
   for (const ListedTable& table : tables) {
     KEEL_ASSIGN_OR_RETURN(const std::string family, state->Probe(links, table));
@@ -55,25 +56,24 @@ absl::StatusOr<std::unique_ptr<DamagedState>> DamagedState::Open(const std::stri
                         TableSet::Open(paths[rocksdb::kDefaultColumnFamilyName], scratch + "/meta", env));
   KEEL_RETURN_IF_ERROR(state->ReadMeta(database, meta));
   KEEL_ASSIGN_OR_RETURN(state->history_, TableSet::Open(paths[kHistoryFamily], scratch + "/history", env));
+  if (state->lacks_manifest_) KEEL_RETURN_IF_ERROR(state->JudgeUnlistedTables());
   KEEL_RETURN_IF_ERROR(state->FindRevisions());
   return state;
 }
 
-absl::StatusOr<std::vector<ListedTable>> DamagedState::FindTables(const std::string& links) {
+absl::StatusOr<std::vector<ListedTable>> DamagedState::FindTables(const std::string& links, Tables which) {
   KEEL_ASSIGN_OR_RETURN(std::vector<std::string> present, Disk::Real().List(links));
   std::erase_if(present, [](const std::string& name) { return !name.ends_with(".sst"); });
   absl::StatusOr<std::vector<ListedTable>> listed = ListTables(links);
   if (!listed.ok() && !absl::IsDataLoss(listed.status())) return listed;
   // A manifest that has lost its end names none of the later tables, and perhaps some that those have replaced.
   const auto is_present = [&](const ListedTable& table) { return std::ranges::count(present, table.name) > 0; };
-  if (listed.ok()) {
+  if (listed.ok() && which == Tables::kListed) {
     const auto found = static_cast<size_t>(std::ranges::count_if(*listed, is_present));
     if (found == present.size() || (found == listed->size() && found > 0)) return listed;
   }
-  // Nothing tells whether these are all the tables.
   damaged_files_.emplace_back("the manifest");
-  history_gaps_.emplace_back();
-  meta_gaps_.emplace_back();
+  lacks_manifest_ = true;
   std::vector<ListedTable> tables;
   tables.reserve(present.size());
   for (const std::string& name : present) tables.push_back({.name = name});
@@ -90,11 +90,14 @@ absl::StatusOr<std::string> DamagedState::Probe(const std::string& links, const 
   if (!probed.ok() || (is_listed && prober_.env()->GetFileSize(path, &bytes).ok() && bytes != table.bytes))
     probed = ProbedTable{.family = "", .gaps = {{.is_at_end = true}}};
   if (!probed->gaps.empty()) damaged_files_.push_back(table.name);
-  if (!is_listed) return probed->family;
+  const std::string& family = is_listed ? table.family : probed->family;
   for (TableGap& gap : probed->gaps) {
-    gap.after_key = gap.after_key.value_or(table.first_key);
-    gap.before_key = gap.before_key.value_or(table.last_key);
-    (table.family == kHistoryFamily ? history_gaps_ : meta_gaps_).push_back(std::move(gap));
+    if (is_listed) {
+      gap.after_key = gap.after_key.value_or(table.first_key);
+      gap.before_key = gap.before_key.value_or(table.last_key);
+    }
+    // If the family is unknown, JudgeUnlistedTables() finds out whether the history lacks anything.
+    (family == kHistoryFamily ? history_gaps_ : meta_gaps_).push_back(std::move(gap));
   }
   return probed->family;
 }
@@ -108,6 +111,26 @@ absl::Status DamagedState::ReadMeta(const std::string& database, const TableSet&
   if (const auto point = meta_.find(kPointKey); point != meta_.end()) point_ = DecodePoint(point->second);
   if (!point_.has_value() && has_sound_meta()) meta_gaps_.emplace_back();
   return absl::OkStatus();
+}
+
+// Without a manifest, a table may be missing unnoticed. But the state counts the bytes of its records.
+absl::Status DamagedState::JudgeUnlistedTables() {
+  const StatePoint point = point_.value_or(StatePoint());
+  const auto stored = meta_.find(kCompactionKey);
+  const auto progress = stored == meta_.end() ? std::nullopt : DecodeCompaction(stored->second);
+  int64_t missing_bytes = point.written_bytes - progress.value_or(CompactionProgress()).freed_bytes;
+  Revision last = point.current;
+  bool has_gap = !point_.has_value();
+  const std::unique_ptr<RecordCursor> cursor = Records();
+  for (; cursor->valid(); cursor->Next()) {
+    const Revision revision = cursor->change().revision;
+    if (revision <= point.current) missing_bytes -= cursor->stored_bytes();
+    has_gap |= revision > last + 1;
+    last = std::max(last, revision);
+  }
+  if (has_gap || missing_bytes != 0) history_gaps_.emplace_back();
+  if (last > point.current || !meta_.contains(kClusterKey)) meta_gaps_.emplace_back();
+  return cursor->status();
 }
 
 absl::Status DamagedState::FindRevisions() {
@@ -139,6 +162,21 @@ bool DamagedState::Sees(ChangeId change) const {
 bool DamagedState::MayLack(std::string_view meta_key) const {
   return std::ranges::any_of(meta_gaps_, [meta_key](const TableGap& gap) {
     return gap.after_key <= meta_key && (!gap.before_key.has_value() || meta_key <= *gap.before_key);
+  });
+}
+
+absl::StatusOr<bool> HasUnlistedFlush(const std::string& database, const std::string& scratch) {
+  KEEL_RETURN_IF_ERROR(LinkFiles(database, scratch));
+  const absl::StatusOr<std::vector<ListedTable>> listed = ListTables(scratch);
+  if (!listed.ok()) return absl::IsDataLoss(listed.status()) ? absl::StatusOr<bool>(true) : listed.status();
+  const auto number_of = [](const std::string& name) { return NumberInName(name.substr(0, name.find('.')), ""); };
+  uint64_t last = 0;
+  for (const ListedTable& table : *listed) last = std::max(last, number_of(table.name));
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, Disk::Real().List(scratch));
+  return std::ranges::any_of(names, [&](const std::string& name) {
+    return name.ends_with(".sst") && number_of(name) > last &&
+           TableProber().Probe(scratch + "/" + name).value_or(ProbedTable()).family ==
+               rocksdb::kDefaultColumnFamilyName;
   });
 }
 

@@ -28,8 +28,12 @@ using MetaEntries = std::map<std::string, std::string, std::less<>>;
 
 class DamagedState {
  public:
+  // Without a usable manifest it is always all tables.
+  enum class Tables { kListed, kAll };
+
   // Makes the directory `scratch`, which takes next to no space. The keys of encrypted files must apply to that.
-  static absl::StatusOr<std::unique_ptr<DamagedState>> Open(const std::string& database, const std::string& scratch);
+  static absl::StatusOr<std::unique_ptr<DamagedState>> Open(const std::string& database, const std::string& scratch,
+                                                            Tables which = Tables::kListed);
 
   // A record in a hole may be missing, or be back although compaction has removed it.
   std::unique_ptr<RecordCursor> Records() const {
@@ -42,6 +46,8 @@ class DamagedState {
   // With damage, an entry may be missing, older, or back although it was deleted.
   const MetaEntries& meta() const { return meta_; }
   bool has_sound_meta() const { return meta_gaps_.empty(); }
+  // Returns true if nothing is known to be lost but the manifest, which alone could prove that.
+  bool lacks_only_manifest() const { return lacks_manifest_ && has_sound_meta(); }
   bool MayLack(std::string_view meta_key) const;
   // Without sound meta this may be an earlier point.
   const std::optional<StatePoint>& point() const { return point_; }
@@ -54,11 +60,12 @@ class DamagedState {
   const std::string& index_path() const { return index_path_; }
 
  private:
-  absl::StatusOr<std::vector<ListedTable>> FindTables(const std::string& links);
+  absl::StatusOr<std::vector<ListedTable>> FindTables(const std::string& links, Tables which);
   // Returns the table's family, or an empty string if none of it can be read.
   absl::StatusOr<std::string> Probe(const std::string& links, const ListedTable& table);
   absl::Status ReadMeta(const std::string& database, const TableSet& tables);
   absl::Status FindRevisions();
+  absl::Status JudgeUnlistedTables();
 
   TableProber prober_;
   TableSet history_;
@@ -71,6 +78,11 @@ class DamagedState {
   Revision compacted_;
   std::vector<std::string> damaged_files_;
   std::string index_path_;
+  bool lacks_manifest_ = false;
 };
+
+// Returns true if a flush has completed a table of meta that the manifest does not have. Either a crash came just then,
+// or the manifest has lost its end. It makes the directory `scratch`.
+absl::StatusOr<bool> HasUnlistedFlush(const std::string& database, const std::string& scratch);
 
 }  // namespace keel::storage

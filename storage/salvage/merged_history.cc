@@ -89,18 +89,8 @@ absl::Status MergedHistory::OtherHistory(SourceSet among, ChangeId change) const
                                                     "; name only states of one cluster, and of one side of it"));
 }
 
-absl::Status MergedHistory::CheckRelated(SourceSet sharers) const {
-  for (size_t i = 1; i < sources_.size(); ++i) {
-    if ((sharers & SourceBit(i)) != 0 || HasSameFounding(i)) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "nothing shows that ", sources_[i].name, " is of the same cluster as ", sources_[0].name, "; leave it out"));
-  }
-  return absl::OkStatus();
-}
-
 absl::StatusOr<MergedKeys> MergedHistory::FindLastChanges() const {
   MergedKeys merged;
-  SourceSet sharers = 0;  // They have a record in common with the first source.
   Revision reached(1);
   KEEL_RETURN_IF_ERROR(Walk([&](const RecordCursor& cursor, const KeyValueFields& fields, SourceSet holders) {
     const ChangeId change = cursor.change();
@@ -112,14 +102,12 @@ absl::StatusOr<MergedKeys> MergedHistory::FindLastChanges() const {
       const bool may_have_removed = change.revision <= sources_[i].state->compacted() && (keepers & SourceBit(i)) == 0;
       if ((lacking & SourceBit(i)) != 0 && !may_have_removed) return OtherHistory(holders | SourceBit(i), change);
     }
-    if ((holders & SourceBit(0)) != 0) sharers |= holders;
     if (change.revision > reached + 1 || (fields.version != 1 && cursor.record().previous != last.change))
       merged.whole_after = change.revision;
     reached = change.revision;
     last = {.change = change, .is_live = !cursor.record().tombstone && lacking == 0, .holders = holders};
     return absl::OkStatus();
   }));
-  KEEL_RETURN_IF_ERROR(CheckRelated(sharers));
   return merged;
 }
 

@@ -49,6 +49,7 @@ class MergedHistory {
   absl::Status ForEachLive(const MergedKeys& merged,
                            absl::FunctionRef<absl::Status(ChangeId, const KeyValueFields&)> visit) const;
 
+  bool HasSameFounding(size_t source) const;
   // No source can read these places.
   std::vector<ChangeRange> LostChanges() const;
   bool IsLost(ChangeId change) const { return change.revision <= last_ && StretchOf(change).readers == 0; }
@@ -64,12 +65,10 @@ class MergedHistory {
   };
 
   absl::Status Walk(absl::FunctionRef<absl::Status(const RecordCursor&, const KeyValueFields&, SourceSet)> visit) const;
-  bool HasSameFounding(size_t source) const;
   // Returns true if the lack of a record in this source means anything.
   bool IsWitness(size_t source) const;
   const Stretch& StretchOf(ChangeId change) const;
   absl::Status OtherHistory(SourceSet among, ChangeId change) const;
-  absl::Status CheckRelated(SourceSet sharers) const;
 
   const std::vector<HistorySource>& sources_;
   const Revision last_;

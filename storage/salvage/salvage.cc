@@ -2,15 +2,21 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
+#include <filesystem>
+#include <set>
 #include <span>
 #include <string_view>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
+#include "proto/keel_auth.pb.h"
 #include "storage/salvage/merged_history.h"
 #include "storage/state/index_file.h"
 #include "storage/state/namespace_book.h"
+#include "storage/state/rocks_engine.h"
 #include "storage/state/state_builder.h"
 
 namespace keel::storage {
@@ -30,9 +36,12 @@ bool HasAnyPrefix(std::string_view key, std::span<const std::string_view> prefix
 absl::StatusOr<std::vector<HistorySource>> OpenSources(const SalvageOptions& options) {
   if (options.sources.size() > MergedHistory::kSourcesMax)
     return absl::InvalidArgumentError(absl::StrCat("name at most ", MergedHistory::kSourcesMax, " states"));
+  KEEL_ASSIGN_OR_RETURN(const bool is_cut, HasCutManifest(options));
   std::vector<HistorySource> sources;
   for (const SalvageSource& source : options.sources) {
-    auto state = DamagedState::Open(source.database, absl::StrCat(options.scratch, "/", sources.size()));
+    auto state =
+        DamagedState::Open(source.database, absl::StrCat(options.scratch, "/", sources.size()),
+                           sources.empty() && is_cut ? DamagedState::Tables::kAll : DamagedState::Tables::kListed);
     if (!state.ok())
       return absl::Status(state.status().code(), absl::StrCat(source.name, ": ", state.status().message()));
     sources.push_back({source.name, *std::move(state)});
@@ -46,7 +55,7 @@ absl::StatusOr<std::optional<StatePoint>> UsablePoint(const std::vector<HistoryS
   const DamagedState& state = *sources.front().state;
   const std::optional<StatePoint>& point = state.point();
   if (state.has_sound_meta() || !point.has_value()) return point;
-  const std::optional<uint64_t> entries = options.entries_after ? options.entries_after(point->applied) : std::nullopt;
+  const std::optional<uint64_t> entries = options.entries_after(point->applied);
   if (!entries.has_value()) return std::nullopt;
   if (point->current == state.current()) return point;
   // A later compaction may have removed keys that the log's entries need.
@@ -54,7 +63,16 @@ absl::StatusOr<std::optional<StatePoint>> UsablePoint(const std::vector<HistoryS
   return *entries > 0 && merged.whole_after <= point->current ? point : std::nullopt;
 }
 
-MetaEntries MetaToKeep(const std::vector<HistorySource>& sources, bool has_position) {
+bool SuspendAuth(MetaEntries* meta) {
+  const auto stored = meta->find(kAuthKey);
+  auth::Settings settings;
+  if (stored == meta->end() || !settings.ParseFromString(stored->second) || !settings.enabled()) return false;
+  settings.set_enabled(false);
+  stored->second = settings.SerializeAsString();
+  return true;
+}
+
+MetaEntries MetaToKeep(const std::vector<HistorySource>& sources, SalvageLoss* loss) {
   const DamagedState& state = *sources.front().state;
   MetaEntries meta = state.meta();
   const bool had_rules = meta[std::string(kFormatKey)] == EncodeFormat(kFormatWithAuth);
@@ -64,12 +82,14 @@ MetaEntries MetaToKeep(const std::vector<HistorySource>& sources, bool has_posit
   });
   for (const HistorySource& source : sources) {
     for (const auto& [key, value] : source.state->meta()) {
-      if ((HasAnyPrefix(key, kRulePrefixes) || key.starts_with(kLeasePrefix)) && state.MayLack(key))
-        meta.emplace(key, value);
+      const bool is_rule = HasAnyPrefix(key, kRulePrefixes);
+      if (!(is_rule || key.starts_with(kLeasePrefix)) || !state.MayLack(key)) continue;
+      if (meta.emplace(key, value).second && is_rule) loss->borrowed_rules.push_back(key);
     }
   }
+  loss->has_suspended_auth = !state.has_sound_meta() && SuspendAuth(&meta);
   // The entry marks a state as bootstrapped, and a restore replaces its value.
-  if (has_position) meta.emplace(kClusterKey, EncodeNumber(1));
+  if (loss->has_position) meta.emplace(kClusterKey, EncodeNumber(1));
   const auto is_rule = [](const auto& entry) { return HasAnyPrefix(entry.first, kRulePrefixes); };
   meta.emplace(kFormatKey, EncodeFormat(had_rules || std::ranges::any_of(meta, is_rule) ? kFormatWithAuth : kFormat));
   return meta;
@@ -120,39 +140,59 @@ void ConsultIndexFile(const std::string& path, const MergedHistory& history, Mer
 
 }  // namespace
 
+// After a crash within a flush the log still goes on from the manifest's state.
+absl::StatusOr<bool> HasCutManifest(const SalvageOptions& options) {
+  const std::string links = options.scratch + "/listing";
+  const absl::Cleanup remove_links = [&links] {
+    std::error_code ignored;
+    std::filesystem::remove_all(links, ignored);
+  };
+  KEEL_ASSIGN_OR_RETURN(const bool has_flush, HasUnlistedFlush(options.sources.front().database, links));
+  if (!has_flush) return false;
+  const absl::StatusOr<StatePoint> point = ReadRocksPoint(links);
+  return !point.ok() || !options.entries_after(point->applied).has_value();
+}
+
 absl::StatusOr<SalvageLoss> SalvageState(const SalvageOptions& options, const std::string& dir) {
   KEEL_ASSIGN_OR_RETURN(const std::vector<HistorySource> sources, OpenSources(options));
   const DamagedState& state = *sources.front().state;
   KEEL_ASSIGN_OR_RETURN(const std::optional<StatePoint> stored, UsablePoint(sources, options));
-  StatePoint point = stored.value_or(StatePoint{.applied = {}, .current = state.current()});
+  const StatePoint point = stored.value_or(StatePoint{.applied = {}, .current = state.current()});
   const MergedHistory history(&sources, point.current);
   KEEL_ASSIGN_OR_RETURN(MergedKeys merged, history.FindLastChanges());
   SalvageLoss loss;
   loss.damaged_files = state.damaged_files();
   loss.has_damaged_meta = !state.has_sound_meta();
   loss.has_position = stored.has_value();
-  loss.last_revision = point.current;
+  loss.lacks_manifest = state.lacks_only_manifest();
+  loss.last_revision = state.current();
+  for (const HistorySource& source : sources) loss.source_revisions.push_back(source.state->current());
   for (const ChangeRange& range : history.LostChanges())
     loss.revisions.emplace_back(range.from.revision, range.to.revision - (range.to.sub == 0 ? 1 : 0));
   if (!loss.revisions.empty()) ConsultIndexFile(state.index_path(), history, &merged, &loss);
 
-  const MetaEntries meta = MetaToKeep(sources, loss.has_position);
+  const MetaEntries meta = MetaToKeep(sources, &loss);
   NamespaceUses uses = EmptyUses(meta, state);
   KEEL_ASSIGN_OR_RETURN(const auto builder, StateBuilder::Create(dir));
+  std::set<size_t> suppliers;
   KEEL_RETURN_IF_ERROR(history.ForEachLive(merged, [&](ChangeId change, const KeyValueFields& fields) {
     if (fields.lease.value() != 0 && !meta.contains(LeaseKey(fields.lease))) {
       // With sound meta the lease has ended, and has taken the key with it.
       if (loss.has_damaged_meta) loss.missing_keys.emplace_back(fields.key);
       return absl::OkStatus();
     }
-    if (history.MayBeDeleted(merged.keys.at(ToAbsl(fields.key)))) loss.revived_keys.emplace_back(fields.key);
+    const LastChange& last = merged.keys.at(ToAbsl(fields.key));
+    if (history.MayBeDeleted(last)) loss.revived_keys.emplace_back(fields.key);
+    suppliers.insert(std::countr_zero(last.holders));
     CountKey(fields, &uses);
     return builder->Add(change, fields);
   }));
   for (const auto& [key, value] : meta) builder->AddMeta(key, value);
   for (const auto& [prefix, use] : uses) builder->AddMeta(std::string(kUsePrefix) + prefix, EncodeUse(use));
-  // Members that have lost different things must not pass for equal.
-  if (!loss.is_none()) point.hash = builder->hash();
+  for (const size_t source : suppliers) {
+    if (source != 0 && !history.HasSameFounding(source)) loss.unproven_sources.push_back(sources[source].name);
+  }
+  loss.content_hash = builder->hash();
   KEEL_RETURN_IF_ERROR(builder->Finish(point));
   std::ranges::sort(loss.missing_keys);
   std::ranges::sort(loss.revived_keys);

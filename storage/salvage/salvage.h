@@ -23,7 +23,9 @@ struct SalvageOptions {
   std::vector<SalvageSource> sources;  // The first one is restored, and the others fill its holes.
   std::string scratch;                 // It must not exist. The caller removes it, and applies the files' keys to it.
   // Returns the number of entries after that position in the member's log, or nullopt if the log does not reach it.
-  std::function<std::optional<uint64_t>(AppliedPosition)> entries_after = nullptr;
+  std::function<std::optional<uint64_t>(AppliedPosition)> entries_after = [](AppliedPosition) {
+    return std::optional<uint64_t>();
+  };
 };
 
 struct SalvageLoss {
@@ -34,18 +36,30 @@ struct SalvageLoss {
   std::vector<std::string> missing_keys;
   std::vector<std::string> older_keys;
   std::vector<std::string> revived_keys;  // They may have been deleted.
-  bool has_damaged_meta = false;          // Leases, users, roles and namespaces may be missing or older.
-  bool has_position = true;               // Otherwise no log can go on from the result, which is not bootstrapped.
-  Revision last_revision;                 // Without a position, later ones may be lost.
+  // These sources have supplied keys, but are not known to be of the same founding.
+  std::vector<std::string> unproven_sources;
+  std::vector<std::string> borrowed_rules;  // Other sources have supplied these entries, such as user/ann.
+  bool lacks_manifest = false;              // No table is known to be missing, but nothing proves it.
+  bool has_damaged_meta = false;            // Leases, users, roles and namespaces may be missing or older.
+  // Authentication was on, and is off so that a log's writes are not denied to lost users. The caller turns it on.
+  bool has_suspended_auth = false;
+  bool has_position = true;  // Otherwise no log can go on from the result, which is not bootstrapped.
+  Revision last_revision;  // The first source has reached this one. The result may have gone back to an earlier point.
+  std::vector<Revision> source_revisions;  // Each source has reached that one.
+  uint64_t content_hash = 0;               // It tells apart results that have lost different things.
 
-  // Returns true if the result is proven to have the keys, leases and running hash of the undamaged state.
+  // Returns true if the result is proven to have the keys and leases of the undamaged state.
   bool is_none() const {
-    return revisions.empty() && missing_keys.empty() && revived_keys.empty() && !has_damaged_meta;
+    return revisions.empty() && missing_keys.empty() && revived_keys.empty() && !has_damaged_meta && !lacks_manifest;
   }
 };
 
+// Returns true if the first source seems to open as an earlier state than it is, because its manifest has lost its end.
+absl::StatusOr<bool> HasCutManifest(const SalvageOptions& options);
+
 // Writes a database for StateStore::Install() into the new directory `dir`, and changes no source. The result has only
-// the live keys, so the caller must compact its history before anybody reads that.
+// the live keys, so the caller must compact its history before anybody reads that. It keeps the running hash, so
+// after a loss the caller must mix `content_hash` into that.
 absl::StatusOr<SalvageLoss> SalvageState(const SalvageOptions& options, const std::string& dir);
 
 }  // namespace keel::storage

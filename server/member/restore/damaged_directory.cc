@@ -1,10 +1,12 @@
 #include "server/member/restore/damaged_directory.h"
 
+#include <algorithm>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <system_error>
+#include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
@@ -15,6 +17,7 @@
 #include "storage/encryption/inventory.h"
 #include "storage/log/log_runs.h"
 #include "storage/snapshot/backup_file.h"
+#include "storage/state/rocks_engine.h"
 
 namespace keel::server {
 namespace {
@@ -31,47 +34,76 @@ std::string JoinFirstOf(std::vector<std::string> names) {
 
 // Returns the directory of the database that `source` has. A backup is unpacked into `unpacked`.
 absl::StatusOr<std::string> DatabaseToFillFrom(const std::string& source, const std::string& unpacked,
-                                               const storage::Keyring& keys) {
+                                               const RestoreOptions& options) {
   if (std::error_code ignored; std::filesystem::is_directory(source, ignored)) {
     KEEL_ASSIGN_OR_RETURN(const MemberState state, FindMemberState(source));
     // Without its key a file would look damaged.
-    if (!state.is_set_aside) KEEL_RETURN_IF_ERROR(storage::CheckKeys(storage::ParentOf(state.dir), keys));
+    if (!state.is_set_aside) KEEL_RETURN_IF_ERROR(storage::CheckKeys(storage::ParentOf(state.dir), options.keys));
     return state.generation;
   }
-  KEEL_ASSIGN_OR_RETURN(const auto file, OpenBackup(source, storage::ParentOf(unpacked)));
-  if (!storage::IsSnapshotStream(file->bytes())) {
-    return absl::InvalidArgumentError(
-        "it is no plain backup in Keel's format; restore it into a directory, and name that one");
-  }
-  KEEL_ASSIGN_OR_RETURN(const auto image, storage::BackupImage(file->bytes(), /*skip_hash_check=*/false));
-  KEEL_RETURN_IF_ERROR(storage::UnpackSnapshot(image, unpacked));
+  storage::BackupUnpacker unpacker(unpacked);
+  bool is_first = true;
+  KEEL_RETURN_IF_ERROR(ReadBackup({source, options.identity_files, nullptr}, [&](std::string_view chunk) {
+    if (!std::exchange(is_first, false) || !chunk.starts_with('\0')) return unpacker.Append(chunk);
+    return absl::InvalidArgumentError("it is in etcd's format; restore it into a directory, and name that one");
+  }));
+  KEEL_RETURN_IF_ERROR(unpacker.Finish(/*skip_hash_check=*/false));
   return unpacked;
+}
+
+absl::StatusOr<std::vector<storage::LogRun>> RunsAfter(uint64_t index, const std::string& member_dir,
+                                                       const storage::Keyring& keys) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<FormerCluster> logs, FindFormerLogs({member_dir}, keys));
+  const std::string& dir = logs.front().front().dir;
+  const storage::KeyScope key_scope(dir, keys);
+  return storage::ReadLogRuns(storage::Disk::Real(), dir, raft::Index(index));
 }
 
 std::optional<uint64_t> EntriesAfter(const RestoreOptions& options, storage::AppliedPosition applied) {
   if (options.with_logs.empty()) return std::nullopt;
-  const absl::StatusOr<std::vector<FormerCluster>> logs = FindFormerLogs({options.with_logs.front()}, options.keys);
-  if (!logs.ok()) return std::nullopt;
-  const std::string& dir = logs->front().front().dir;
-  const storage::KeyScope key_scope(dir, options.keys);
-  const auto runs = storage::ReadLogRuns(storage::Disk::Real(), dir, raft::Index(applied.index));
+  const auto runs = RunsAfter(applied.index, options.with_logs.front(), options.keys);
   if (!runs.ok() || runs->size() > 1) return std::nullopt;
   if (runs->empty()) return 0;
   if (runs->front().before.value() != applied.index) return std::nullopt;
   return runs->front().entries.size();
 }
 
+// The options of a salvage, whose scratch directory goes with this object.
+class SalvageSetup {
+ public:
+  SalvageSetup(const RestoreOptions& restore, const std::string& generation, const std::string& dir)
+      : options_{.sources = {{restore.file, generation}},
+                 .scratch = dir + "-salvage",
+                 .entries_after = std::bind_front(EntriesAfter, std::cref(restore))} {}
+  ~SalvageSetup() {
+    std::error_code ignored;
+    std::filesystem::remove_all(options_.scratch, ignored);
+  }
+  SalvageSetup(const SalvageSetup&) = delete;
+  SalvageSetup& operator=(const SalvageSetup&) = delete;
+
+  storage::SalvageOptions& options() { return options_; }
+
+ private:
+  storage::SalvageOptions options_;
+};
+
+std::string HowToLoseLess(const storage::SalvageLoss& loss) {
+  if (loss.revisions.empty() && loss.revived_keys.empty() && !loss.has_damaged_meta) return "";
+  return absl::StrCat(
+      " A backup with --with-log loses nothing if the log reaches back to it. Otherwise ",
+      loss.has_damaged_meta ? "restore another member's directory, with this one as --with-log and --fill-from; or "
+                            : "",
+      "add --fill-from with the directory of each other member, even a damaged one, and with the newest backup.");
+}
+
 absl::Status CheckLossIsAccepted(const RestoreOptions& options, const storage::SalvageLoss& loss) {
   const std::string damage =
       loss.damaged_files.empty() ? "it is damaged" : absl::StrCat("damage in ", JoinFirstOf(loss.damaged_files));
   if (!loss.is_none() && !options.skips_damage) {
-    return absl::DataLossError(absl::StrCat(
-        damage, ": ", absl::StrJoin(DescribeLoss(loss), "; "),
-        ". A backup with --with-log loses nothing if the log reaches back to it. Otherwise ",
-        loss.has_damaged_meta ? "restore another member's directory, with this one as --with-log and --fill-from; or "
-                              : "",
-        "add --fill-from with a backup, even an old one, and with the directory of each other member, even a damaged "
-        "one. To accept what is still lost, add --skip-damaged (docs/outage.md, \"From a damaged state\")"));
+    return absl::DataLossError(
+        absl::StrCat(damage, ": ", absl::StrJoin(DescribeLoss(loss), "; "), ".", HowToLoseLess(loss),
+                     " To accept this, add --skip-damaged (docs/outage.md, \"From a damaged state\")"));
   }
   if (options.advances_revision || options.bump_revision > 0) return absl::OkStatus();
   return absl::DataLossError(
@@ -94,6 +126,11 @@ std::vector<std::string> DescribeLoss(const storage::SalvageLoss& loss) {
     sentences.push_back(absl::StrCat("a deletion that has been compacted away cannot be ruled out for ",
                                      loss.revived_keys.size(), " of the keys"));
   }
+  if (!loss.unproven_sources.empty()) {
+    sentences.push_back(
+        absl::StrCat("keys come from ", JoinFirstOf(loss.unproven_sources), ", which may be of another cluster"));
+  }
+  if (loss.lacks_manifest) sentences.emplace_back("nothing proves that all tables are there");
   if (loss.has_damaged_meta) {
     sentences.emplace_back(
         "leases, users, roles and namespaces may be missing, older, or back after a deletion, and authentication may "
@@ -106,18 +143,23 @@ std::vector<std::string> DescribeLoss(const storage::SalvageLoss& loss) {
   return sentences;
 }
 
+absl::StatusOr<bool> HasCutManifest(const RestoreOptions& options, const std::string& generation,
+                                    const std::string& dir) {
+  KEEL_ASSIGN_OR_RETURN(const bool is_cut, storage::HasCutManifest(SalvageSetup(options, generation, dir).options()));
+  if (!is_cut) return false;
+  // The log makes up for a write that a power cut has torn.
+  const absl::StatusOr<storage::StatePoint> opened = storage::ReadRocksPoint(dir);
+  return !opened.ok() || !EntriesAfter(options, opened->applied).has_value();
+}
+
 absl::Status SalvageGeneration(const RestoreOptions& options, const std::string& generation, const std::string& dir,
                                storage::SalvageLoss* loss) {
-  storage::SalvageOptions salvage{.sources = {{options.file, generation}}, .scratch = dir + "-salvage"};
-  salvage.entries_after = [&options](storage::AppliedPosition applied) { return EntriesAfter(options, applied); };
-  const absl::Cleanup remove_scratch = [&salvage] {
-    std::error_code ignored;
-    std::filesystem::remove_all(salvage.scratch, ignored);
-  };
+  SalvageSetup setup(options, generation, dir);
+  storage::SalvageOptions& salvage = setup.options();
   KEEL_RETURN_IF_ERROR(storage::CreateDirs(salvage.scratch));
   for (const std::string& source : options.fill_from) {
     const absl::StatusOr<std::string> database =
-        DatabaseToFillFrom(source, absl::StrCat(salvage.scratch, "/backup-", salvage.sources.size()), options.keys);
+        DatabaseToFillFrom(source, absl::StrCat(salvage.scratch, "/backup-", salvage.sources.size()), options);
     if (!database.ok()) {
       return absl::Status(database.status().code(),
                           absl::StrCat("--fill-from ", source, ": ", database.status().message()));
@@ -126,6 +168,25 @@ absl::Status SalvageGeneration(const RestoreOptions& options, const std::string&
   }
   KEEL_ASSIGN_OR_RETURN(*loss, storage::SalvageState(salvage, dir));
   return CheckLossIsAccepted(options, *loss);
+}
+
+absl::Status CheckNoSourceIsAhead(const RestoreOptions& options, const storage::SalvageLoss& loss,
+                                  const storage::StateStore& store) {
+  const storage::Revision reached = std::max(store.current_revision(), loss.last_revision);
+  for (size_t i = 0; i < options.fill_from.size(); ++i) {
+    const std::string& source = options.fill_from[i];
+    const auto runs = RunsAfter(store.applied().index, source, options.keys);
+    // The entries of an earlier term were never committed.
+    const bool has_later_log = loss.has_position && runs.ok() && !runs->empty() &&
+                               runs->back().entries.back().id.term.value() >= store.applied().term;
+    const storage::Revision revision = loss.source_revisions.at(i + 1);
+    if (revision <= reached && !has_later_log) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("--fill-from ", source, " has later writes than the result, which would end at revision ",
+                     reached.value(), "; ", has_later_log ? "add it as --with-log too, or else " : "",
+                     "restore that one, and name ", options.file, " with --fill-from if it is damaged"));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace keel::server

@@ -16,6 +16,15 @@ namespace keel::server {
 absl::Status SalvageGeneration(const RestoreOptions& options, const std::string& generation, const std::string& dir,
                                storage::SalvageLoss* loss);
 
+// Returns true if `generation` opens as an earlier state than it is. `dir` has what it has opened as, or does not
+// exist.
+absl::StatusOr<bool> HasCutManifest(const RestoreOptions& options, const std::string& generation,
+                                    const std::string& dir);
+
+// Fails if a source of `options.fill_from` has later writes than `store`, which has replayed its logs.
+absl::Status CheckNoSourceIsAhead(const RestoreOptions& options, const storage::SalvageLoss& loss,
+                                  const storage::StateStore& store);
+
 // Returns a sentence for each kind of loss. They do not name the keys.
 std::vector<std::string> DescribeLoss(const storage::SalvageLoss& loss);
 

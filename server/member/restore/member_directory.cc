@@ -13,6 +13,7 @@
 #include "server/member/joining/join_file.h"
 #include "server/member/restore/damaged_directory.h"
 #include "server/member/restore/former_log.h"
+#include "server/member/restore/lossy_state.h"
 #include "storage/data_dir.h"
 #include "storage/disk.h"
 #include "storage/encryption/inventory.h"
@@ -28,6 +29,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr size_t kDirectoryChunkBytes = 1U << 20;
+constexpr char kEmptyStateText[] = "it is still empty";
 
 // Opening a state changes its files, so only a copy is opened.
 absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenCopyOf(const std::string& generation, const std::string& dir,
@@ -59,7 +61,7 @@ absl::Status UnpackGeneration(const std::string& generation, const std::string& 
     fs::remove_all(work, ignored);
   };
   KEEL_ASSIGN_OR_RETURN(const auto store, OpenCopyOf(generation, work + "/state", keys));
-  if (!store->bootstrapped()) return absl::FailedPreconditionError("it is still empty");
+  if (!store->bootstrapped()) return absl::FailedPreconditionError(kEmptyStateText);
   KEEL_RETURN_IF_ERROR(store->Checkpoint(work + "/checkpoint").status());
   KEEL_ASSIGN_OR_RETURN(const auto reader,
                         storage::SnapshotReader::Open(work + "/checkpoint", storage::CheckStateFile));
@@ -69,6 +71,20 @@ absl::Status UnpackGeneration(const std::string& generation, const std::string& 
     if (chunk.empty()) return writer->Finish();
     KEEL_RETURN_IF_ERROR(writer->Append(chunk));
   }
+}
+
+// The ordinary way comes first, because it refuses a wrong key and an unpacked copy, which are no damage.
+absl::Status UnpackOrSalvage(const RestoreOptions& options, const std::string& generation, const std::string& dir,
+                             storage::SalvageLoss* loss) {
+  absl::Status status = UnpackGeneration(generation, dir, options.keys);
+  if (!absl::IsDataLoss(status) && !storage::IsDeviceError(status)) {
+    if (absl::IsFailedPrecondition(status) && status.message() != kEmptyStateText) return status;
+    KEEL_ASSIGN_OR_RETURN(const bool is_cut, HasCutManifest(options, generation, dir));
+    if (!is_cut && (options.fill_from.empty() || !status.ok())) return status;
+    std::error_code ignored;
+    fs::remove_all(dir, ignored);
+  }
+  return SalvageGeneration(options, generation, dir, loss);
 }
 
 // Returns the folder damaged-N in `state_dir` that has applied most, if that is beyond `reached`, or an empty string.
@@ -126,10 +142,12 @@ absl::StatusOr<Restored> RestoreMemberDirectory(RestoreOptions options) {
   }
   storage::SalvageLoss loss;
   options.loss = &loss;
+  options.after_replay = [&](storage::StateStore* store, Restored* restored) {
+    KEEL_RETURN_IF_ERROR(CheckNoSourceIsAhead(options, loss, *store));
+    return loss.is_none() ? absl::OkStatus() : MendLossyState(loss, store, restored);
+  };
   const auto unpack = [&](const std::string& dir) {
-    absl::Status status = UnpackGeneration(state.generation, dir, options.keys);
-    if (absl::IsDataLoss(status) || storage::IsDeviceError(status))
-      status = SalvageGeneration(options, state.generation, dir, &loss);
+    const absl::Status status = UnpackOrSalvage(options, state.generation, dir, &loss);
     if (status.ok()) return absl::OkStatus();
     return absl::Status(status.code(), absl::StrCat("the state of ", source, ": ", status.message()));
   };

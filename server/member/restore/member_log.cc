@@ -183,9 +183,10 @@ absl::StatusOr<std::string> WhyTailMayBeReplaced(const RestoreOptions& options, 
                       "may have its writes");
 }
 
-// Compares the last hash that each member has noted within `log`. Returns false if there is none.
+// Compares the last hash that each member has noted within `log`. Returns false if there is none, or if one
+// differs and `may_differ`.
 absl::StatusOr<bool> ReplayAndCompare(const storage::LogRun& log, const FormerCluster& logs,
-                                      const storage::Keyring& keys, storage::StateStore* store) {
+                                      const storage::Keyring& keys, bool may_differ, storage::StateStore* store) {
   std::multimap<raft::Index, std::pair<NotedHash, const FormerLog*>> checks;
   for (const FormerLog& each : logs) {
     const std::vector<NotedHash> hashes = ReadHashFile(each.dir, keys);
@@ -200,6 +201,10 @@ absl::StatusOr<bool> ReplayAndCompare(const storage::LogRun& log, const FormerCl
     KEEL_RETURN_IF_ERROR(ReplayEntries(rest.first(count), store));
     rest = rest.subspan(count);
     if (noted.Matches(store->hash_samples().back().hash)) continue;
+    if (may_differ) {
+      KEEL_RETURN_IF_ERROR(ReplayEntries(rest, store));
+      return false;
+    }
     return UnusableLog(*source,
                        absl::StrCat("had another state at entry ", index.value(),
                                     " than the backup leads to; name a backup of its own side, or one from before "
@@ -228,10 +233,11 @@ absl::Status WhyLogAddsNothing(const ReadLog& newest, raft::EntryId applied) {
                                     "name a backup of its own side, or one from before the two parted; with an "
                                     "archive, add --member and the name of the log's member"));
   }
-  return UnusableLog(*newest.source,
-                     absl::StrCat("does not go on from entry ", applied.index.value(), " of term ",
-                                  applied.term.value(), ", but resumes after entry ",
-                                  newest.salvage.resumes_after.value(), "; name a later backup of its cluster"));
+  return UnusableLog(
+      *newest.source,
+      absl::StrCat("does not go on from entry ", applied.index.value(), " of term ", applied.term.value(),
+                   ", but resumes after entry ", newest.salvage.resumes_after.value(),
+                   "; name a later backup of its cluster, or restore from the directory of that log's member"));
 }
 
 absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& logs, storage::StateStore* store,
@@ -254,10 +260,10 @@ absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& l
   }
   // All sides of a cluster share the state with which it has begun, in which no member has started yet.
   const bool is_origin = std::ranges::all_of(store->members(), [](const auto& each) { return each.name.empty(); });
-  // A state that has lost something has another hash than any member has noted.
+  // A state that has lost something may lead to another hash.
   const bool has_loss = options.loss != nullptr && !options.loss->is_none();
-  KEEL_ASSIGN_OR_RETURN(const bool is_compared,
-                        ReplayAndCompare(best, has_loss ? FormerCluster() : logs, options.keys, store));
+  KEEL_ASSIGN_OR_RETURN(const bool is_compared, ReplayAndCompare(best, logs, options.keys, has_loss, store));
+  restored->may_have_diverged = has_loss && !best.entries.empty() && !is_compared;
   if (restored->log_warning.empty()) {
     KEEL_ASSIGN_OR_RETURN(restored->log_warning,
                           WhyTailMayBeReplaced(options, logs, best, store->membership().voters.size()));

@@ -113,6 +113,7 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
   const auto adjust = [&] { return AdjustState(options, store.get(), restored); };
   if (!options.with_logs.empty() && (options.loss == nullptr || options.loss->has_position))
     KEEL_RETURN_IF_ERROR(ReplayMemberLogs(options, adjust, store.get(), restored));
+  if (options.after_replay) KEEL_RETURN_IF_ERROR(options.after_replay(store.get(), restored));
   KEEL_RETURN_IF_ERROR(adjust());
   // Such a distance means that the cluster has been restored or recovered since the backup.
   constexpr int64_t kLostRevisionsMax = 1'000'000'000;
@@ -346,12 +347,13 @@ absl::StatusOr<Restored> RestoreState(const RestoreOptions& options, const Unpac
 
 absl::StatusOr<Restored> RestoreSnapshot(const RestoreOptions& options) {
   KEEL_RETURN_IF_ERROR(CheckTarget(options.data_dir));
-  if (std::error_code ignored; options.identity_files.empty() && fs::is_directory(options.file, ignored))
+  const bool needs_backup = !options.identity_files.empty() && options.fill_from.empty();
+  if (std::error_code ignored; !needs_backup && fs::is_directory(options.file, ignored))
     return RestoreMemberDirectory(options);
   if (options.skips_damage || !options.fill_from.empty()) {
     return absl::InvalidArgumentError(
-        absl::StrCat("--fill-from and --skip-damaged need a member's directory in the place of the backup, and no "
-                     "--identity; they cannot mend ",
+        absl::StrCat("--fill-from and --skip-damaged need a member's directory in the place of the backup; "
+                     "they cannot mend ",
                      BackupName(options.file)));
   }
   if (SourceOf(options).is_streamed()) {

@@ -18,6 +18,8 @@
 
 namespace keel::server {
 
+struct Restored;
+
 struct RestoreOptions {
   std::string file;      // A path, s3://BUCKET/KEY, or "-" for standard input.
   std::string data_dir;  // Must not exist, or be empty.
@@ -50,6 +52,8 @@ struct RestoreOptions {
   std::vector<std::string> fill_from = {};
   bool skips_damage = false;
   const storage::SalvageLoss* loss = nullptr;  // Unpacking fills it in. May be null.
+  // Gets the state after any logs, before the flags have changed it. May be null.
+  std::function<absl::Status(storage::StateStore*, Restored*)> after_replay = nullptr;
 };
 
 struct Restored {
@@ -63,7 +67,12 @@ struct Restored {
   std::string log_warning = {};   // It says why those logs may have had later entries.
   std::string later_state = {};   // This folder beside the restored state has applied more entries.
   bool is_log_unchecked = false;  // The restore has relied on `trusts_logs`.
+  // The other fields are about a damaged state.
   storage::SalvageLoss loss = {};
+  bool may_have_diverged = false;  // No hash proves that the log's entries have had the same outcome as before.
+  bool lacks_root_password = false;
+  bool has_users_without_auth = false;
+  int64_t mended_keys = 0;  // Of the layers' own records.
 };
 
 // Keys with their history, versions and leases are kept; leases begin anew with their whole time to live. Members,

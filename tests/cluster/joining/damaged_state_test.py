@@ -6,7 +6,7 @@ import pathlib
 import random
 import shutil
 
-from harness import b64, write
+from harness import KEELCTL, b64, must, write
 from outage_test import OutageCase, kill
 from with_log_test import restore
 
@@ -149,6 +149,60 @@ class DamagedStateTest(OutageCase):
                 manifest.write_bytes(spoilt)
                 self.assertIn("restored 11 keys", salvage(a, "--skip-damaged"), offset)
                 shutil.rmtree(f"{a.name}.restored")
+
+    def test_a_cut_manifest_does_not_pass_for_an_earlier_state(self):
+        (a,) = self.launch(*self.static(1))
+        for key in KEYS[:2]:
+            self.put(a, key)
+        (manifest,) = pathlib.Path(a.name).glob("state/gen-*/MANIFEST-*")
+        before = manifest.stat().st_size
+        a.do("snapshot", "save", "backup")  # That flushes the state.
+        kill(a)
+        os.truncate(manifest, before)
+        self.assertIn("restored 2 keys", salvage(a))
+        shutil.rmtree(f"{a.name}.restored")
+        self.assertIn("damage in the manifest", restore(a, "snapshot", "restore", f"{a.name}/state", log=""))
+        self.assertIn("restored 2 keys", restore(a, "snapshot", "restore", f"{a.name}/state", "--skip-damaged", log=""))
+
+    def test_a_source_with_later_writes_and_another_key_is_not_passed_over(self):
+        a, b, c = members = self.static(3, "--encryption-key-file={name}.key")
+        for member in members:
+            write(f"{member.name}.key", b64(os.urandom(32)))
+        self.put(self.launch(*members)[0], "first")
+        self.assertTrue(self.has(c, "first"))
+        c.stop()
+        self.crash(a, b)
+        flags = f"--encryption-key-file={c.name}.key", f"--encryption-old-key-file={a.name}.key", f"--fill-from={a.name}"
+        self.assertIn("has later writes than the result", salvage(c, *flags))
+        self.assertIn("restored 2 keys", salvage(c, *flags, log=a.name))
+
+    def test_a_lost_root_denies_no_write_of_the_log_and_can_be_reset(self):
+        (a,) = self.launch(*self.static(1))
+        a.enable_auth()
+        # The fourth table of meta makes RocksDB merge them, so root and the last settings end up in different ones.
+        for user in "carl", "dora", "eve":
+            self.wait(lambda: len(list(pathlib.Path(a.name).glob("state/gen-*/*.sst"))) < 4)
+            a.do("--user=root:pw", "user", "add", f"{user}:pw")
+            a.stop()
+            self.launch(a)
+        a.do("--user=root:pw", "put", "kept", "")
+        kill(a)
+        spoil(a, b"ann/")
+        self.assertIn("the password of root is lost", salvage(a, "--skip-damaged"))
+        must(KEELCTL, "auth", "reset-root", f"--data-dir={a.name}.restored", stdin=b"new\n")
+        self.launch(a)
+        self.wait(lambda: "the password of root has been reset" in a.log())
+        self.assertNotEqual(a.ctl("get", "kept").returncode, 0)
+        self.assertIn("kept", a.do("--user=root:new", "get", "kept"))
+
+    def test_members_that_have_lost_different_keys_form_no_cluster(self):
+        a, _ = members = self.fill(2)
+        self.crash(*members)
+        for member, key in zip(members, ("k1", "k4")):
+            spoil_value(member, key)
+            self.assertIn("restored 10 keys", salvage(member, "--skip-damaged"))
+            member.launch()
+        self.says(a, "1 of the 2 initial members are new and have the same initial state")
 
     def test_the_flags_refuse_what_they_cannot_mend(self):
         (a,) = self.fill(1)

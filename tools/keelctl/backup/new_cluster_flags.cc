@@ -16,10 +16,17 @@ void ReportSalvage(Context& context, const server::Restored& restored) {
     return;
   }
   for (const std::string& sentence : server::DescribeLoss(loss)) context.err << "Warning: " << sentence << "\n";
-  if (restored.last_log_index != 0) {
-    context.err << "Warning: a write in the log that depends on a lost one may have had another outcome, and so may "
-                   "later ones that compare revisions\n";
+  if (restored.may_have_diverged) {
+    context.err << "Warning: conditional writes in the log may have had another outcome than before, also on other "
+                   "keys. The folder state alone has all readable writes up to revision "
+                << loss.last_revision.value() << ", and none of the log\n";
   }
+  if (restored.lacks_root_password)
+    context.err << "Warning: the password of root is lost; run `keelctl auth reset-root` on one restored directory\n";
+  if (restored.has_users_without_auth) context.err << "Warning: there are users, but authentication is off\n";
+  if (restored.mended_keys > 0)
+    context.err << "changed " << restored.mended_keys << " keys so that ZooKeeper's tree is whole again\n";
+  for (const std::string& rule : loss.borrowed_rules) context.err << "from another source: " << Printable(rule) << "\n";
   for (const std::string& key : loss.missing_keys) context.err << "missing: " << Printable(key) << "\n";
   for (const std::string& key : loss.older_keys) context.err << "older value: " << Printable(key) << "\n";
   for (const std::string& key : loss.revived_keys) context.err << "perhaps deleted: " << Printable(key) << "\n";
@@ -53,6 +60,11 @@ void NewClusterFlags::AddTo(CLI::App* command) {
   command->add_option("--encryption-key-file", encryption.file, "encrypt the directory with the key in this file")
       ->check(not_empty);
   command->add_option("--encryption-key-command", encryption.command, "the same, with the key that this command prints")
+      ->check(not_empty);
+  command
+      ->add_option("--encryption-old-key-file", encryption.old_files,
+                   "also read members' files with the key in this file; may be repeated")
+      ->allow_extra_args(false)
       ->check(not_empty);
 }
 

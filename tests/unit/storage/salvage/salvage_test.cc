@@ -10,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -141,7 +140,6 @@ TEST_F(StateSalvageTest, ADamagedBlockCostsOnlyItsOwnKeysAndChangesNoFile) {
   EXPECT_THAT(WrongKeys(), ElementsAre("k0", "k4", "k5"));
   EXPECT_THAT(loss_.revisions, ElementsAre(std::pair(Revision(2), Revision(2)), std::pair(Revision(5), Revision(7))));
   EXPECT_EQ(result_->current_revision(), store_->current_revision());
-  EXPECT_NE(result_->hash_samples().back().hash, store_->hash_samples().back().hash);
   ASSERT_EQ(FilesOf(database, "").size(), FilesOf(before, "").size());
   for (const fs::path& file : FilesOf(before, "")) EXPECT_EQ(ContentOf(file), ContentOf(database / file.filename()));
 }
@@ -228,16 +226,16 @@ TEST_F(StateSalvageTest, ALostPointGoesBackToAnEarlierOneOnlyIfTheLogReachesThat
   EXPECT_THAT(WrongKeys(), IsEmpty());
 }
 
-TEST_F(StateSalvageTest, ALostManifestCostsNoKey) {
+TEST_F(StateSalvageTest, ALostManifestCostsNoKeyAndLetsNoBackupBringOneBack) {
   PutLarge(0, 5);
-  ASSERT_TRUE(store_->Flush().ok());
+  const std::string backup = Copy();
   Delete("k1");
   Put("k2", "later");
   Compact(8);
   CompactPhysically();
   const std::string database = Copy();
   fs::remove(FilesOf(database, "MANIFEST").at(0));
-  ASSERT_EQ(Salvage({database}, 0), absl::OkStatus());
+  ASSERT_EQ(Salvage({database, backup}, 0), absl::OkStatus());
   EXPECT_THAT(WrongKeys(), IsEmpty());
   EXPECT_EQ(result_->applied(), store_->applied());
   EXPECT_FALSE(loss_.is_none());
@@ -320,7 +318,6 @@ TEST_P(RandomSalvageTest, EveryWrongKeyIsReported) {
     Damage(databases.front());
     for (size_t i = Below(3); i > 0; --i) Damage(databases[Below(databases.size())]);
     const absl::Status status = Salvage(databases);
-    if (absl::StrContains(status.message(), "nothing shows that")) continue;
     ASSERT_EQ(status, absl::OkStatus());
     if (loss_.is_none()) ExpectNoLoss();
     complete += loss_.is_none() ? 1 : 0;
