@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
 #include "storage/disk.h"
 #include "storage/state/revision_map.h"
@@ -37,6 +38,13 @@ ChangeRange HoleOf(const TableGap& gap, Revision compacted, Revision current) {
   return hole;
 }
 
+uint64_t TableNumber(const std::string& name) { return NumberInName(name.substr(0, name.find('.')), ""); }
+
+std::optional<StatePoint> PointIn(const MetaEntries& meta) {
+  const auto point = meta.find(kPointKey);
+  return point == meta.end() ? std::nullopt : DecodePoint(point->second);
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<DamagedState>> DamagedState::Open(const std::string& database,
@@ -44,18 +52,16 @@ absl::StatusOr<std::unique_ptr<DamagedState>> DamagedState::Open(const std::stri
   auto state = std::make_unique<DamagedState>();
   const std::string links = scratch + "/files";
   KEEL_RETURN_IF_ERROR(LinkFiles(database, links));
-  state->index_path_ = links + "/index";
+  state->scratch_ = scratch;
   KEEL_ASSIGN_OR_RETURN(const std::vector<ListedTable> tables, state->FindTables(links, which));
-  std::map<std::string, std::vector<std::string>> paths;
+  std::vector<std::string> history;
   for (const ListedTable& table : tables) {
     KEEL_ASSIGN_OR_RETURN(const std::string family, state->Probe(links, table));
-    paths[family].push_back(links + "/" + table.name);
+    if (family == kHistoryFamily) history.push_back(links + "/" + table.name);
+    if (family == rocksdb::kDefaultColumnFamilyName) state->meta_tables_.push_back(table);
   }
-  rocksdb::Env* const env = state->prober_.env();
-  KEEL_ASSIGN_OR_RETURN(const TableSet meta,
-                        TableSet::Open(paths[rocksdb::kDefaultColumnFamilyName], scratch + "/meta", env));
-  KEEL_RETURN_IF_ERROR(state->ReadMeta(database, meta));
-  KEEL_ASSIGN_OR_RETURN(state->history_, TableSet::Open(paths[kHistoryFamily], scratch + "/history", env));
+  KEEL_RETURN_IF_ERROR(state->ReadMeta(database));
+  KEEL_ASSIGN_OR_RETURN(state->history_, TableSet::Open(history, scratch + "/history", state->prober_.env()));
   if (state->lacks_manifest_) KEEL_RETURN_IF_ERROR(state->JudgeUnlistedTables());
   KEEL_RETURN_IF_ERROR(state->FindRevisions());
   return state;
@@ -102,13 +108,24 @@ absl::StatusOr<std::string> DamagedState::Probe(const std::string& links, const 
   return probed->family;
 }
 
-absl::Status DamagedState::ReadMeta(const std::string& database, const TableSet& tables) {
-  const std::unique_ptr<EngineIterator> it = tables.NewIterator();
-  for (it->SeekToFirst(); it->Valid(); it->Next()) meta_.emplace(it->key(), it->value());
+absl::StatusOr<MetaEntries> DamagedState::ReadMetaTables(const std::vector<ListedTable>& tables) const {
+  std::vector<std::string> paths;
+  paths.reserve(tables.size());
+  for (const ListedTable& table : tables) paths.push_back(absl::StrCat(scratch_, "/files/", table.name));
+  KEEL_ASSIGN_OR_RETURN(const TableSet set,
+                        TableSet::Open(paths, absl::StrCat(scratch_, "/meta-", paths.size()), prober_.env()));
+  MetaEntries meta;
+  const std::unique_ptr<EngineIterator> it = set.NewIterator();
+  for (it->SeekToFirst(); it->Valid(); it->Next()) meta.emplace(it->key(), it->value());
   KEEL_RETURN_IF_ERROR(it->status("scan of meta"));
+  return meta;
+}
+
+absl::Status DamagedState::ReadMeta(const std::string& database) {
+  KEEL_ASSIGN_OR_RETURN(meta_, ReadMetaTables(meta_tables_));
   if (const auto format = meta_.find(kFormatKey); format != meta_.end())
     KEEL_RETURN_IF_ERROR(CheckFormat(database, format->second));
-  if (const auto point = meta_.find(kPointKey); point != meta_.end()) point_ = DecodePoint(point->second);
+  point_ = PointIn(meta_);
   if (!point_.has_value() && has_sound_meta()) meta_gaps_.emplace_back();
   return absl::OkStatus();
 }
@@ -154,6 +171,29 @@ absl::Status DamagedState::FindRevisions() {
   return absl::OkStatus();
 }
 
+// Each flush leaves one table of meta in level 0, until RocksDB merges them.
+absl::Status DamagedState::GoBackBeforeHoles(absl::FunctionRef<bool(AppliedPosition, AppliedPosition)> is_usable) {
+  if (holes_.empty() || !has_sound_meta() || !point_.has_value()) return absl::OkStatus();
+  const ChangeId first_hole = std::ranges::min(holes_, {}, &ChangeRange::from).from;
+  std::vector<ListedTable> tables = meta_tables_;
+  std::ranges::sort(tables, {}, [](const auto& table) { return std::pair(table.level == 0, TableNumber(table.name)); });
+  while (tables.size() > 1 && tables.back().level == 0) {
+    tables.pop_back();
+    KEEL_ASSIGN_OR_RETURN(MetaEntries meta, ReadMetaTables(tables));
+    const std::optional<StatePoint> point = PointIn(meta);
+    // A later compaction may have removed keys that were live at that point.
+    if (!point.has_value() || point->current < compacted_) break;
+    if (point->current >= first_hole.revision) continue;
+    if (!is_usable(point->applied, point_->applied)) break;
+    meta_ = std::move(meta);
+    point_ = point;
+    current_ = point->current;
+    holes_.clear();
+    break;
+  }
+  return absl::OkStatus();
+}
+
 bool DamagedState::Sees(ChangeId change) const {
   const auto hides = [change](const ChangeRange& hole) { return hole.from <= change && change < hole.to; };
   return change.revision <= current_ && std::ranges::none_of(holes_, hides);
@@ -169,12 +209,11 @@ absl::StatusOr<bool> HasUnlistedFlush(const std::string& database, const std::st
   KEEL_RETURN_IF_ERROR(LinkFiles(database, scratch));
   const absl::StatusOr<std::vector<ListedTable>> listed = ListTables(scratch);
   if (!listed.ok()) return absl::IsDataLoss(listed.status()) ? absl::StatusOr<bool>(true) : listed.status();
-  const auto number_of = [](const std::string& name) { return NumberInName(name.substr(0, name.find('.')), ""); };
   uint64_t last = 0;
-  for (const ListedTable& table : *listed) last = std::max(last, number_of(table.name));
+  for (const ListedTable& table : *listed) last = std::max(last, TableNumber(table.name));
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, Disk::Real().List(scratch));
   return std::ranges::any_of(names, [&](const std::string& name) {
-    return name.ends_with(".sst") && number_of(name) > last &&
+    return name.ends_with(".sst") && TableNumber(name) > last &&
            TableProber().Probe(scratch + "/" + name).value_or(ProbedTable()).family ==
                rocksdb::kDefaultColumnFamilyName;
   });

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "storage/salvage/damaged_table.h"
 #include "storage/salvage/table_set.h"
@@ -35,6 +36,10 @@ class DamagedState {
   static absl::StatusOr<std::unique_ptr<DamagedState>> Open(const std::string& database, const std::string& scratch,
                                                             Tables which = Tables::kListed);
 
+  // Goes back to an earlier flush that lies before all holes, if there is one that `is_usable`. It gets the position of
+  // that flush, and the present one.
+  absl::Status GoBackBeforeHoles(absl::FunctionRef<bool(AppliedPosition, AppliedPosition)> is_usable);
+
   // A record in a hole may be missing, or be back although compaction has removed it.
   std::unique_ptr<RecordCursor> Records() const {
     return std::make_unique<RecordCursor>(history_.NewIterator(), ChangeId());
@@ -57,13 +62,14 @@ class DamagedState {
   Revision compacted() const { return compacted_; }
   // This names the files that could not be read completely.
   const std::vector<std::string>& damaged_files() const { return damaged_files_; }
-  const std::string& index_path() const { return index_path_; }
+  std::string index_path() const { return scratch_ + "/files/index"; }
 
  private:
   absl::StatusOr<std::vector<ListedTable>> FindTables(const std::string& links, Tables which);
   // Returns the table's family, or an empty string if none of it can be read.
   absl::StatusOr<std::string> Probe(const std::string& links, const ListedTable& table);
-  absl::Status ReadMeta(const std::string& database, const TableSet& tables);
+  absl::StatusOr<MetaEntries> ReadMetaTables(const std::vector<ListedTable>& tables) const;
+  absl::Status ReadMeta(const std::string& database);
   absl::Status FindRevisions();
   absl::Status JudgeUnlistedTables();
 
@@ -77,7 +83,8 @@ class DamagedState {
   Revision current_{1};
   Revision compacted_;
   std::vector<std::string> damaged_files_;
-  std::string index_path_;
+  std::string scratch_;
+  std::vector<ListedTable> meta_tables_;
   bool lacks_manifest_ = false;
 };
 

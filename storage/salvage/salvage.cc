@@ -14,6 +14,7 @@
 #include "base/string_view.h"
 #include "proto/keel_auth.pb.h"
 #include "storage/salvage/merged_history.h"
+#include "storage/state/auth_book.h"
 #include "storage/state/index_file.h"
 #include "storage/state/namespace_book.h"
 #include "storage/state/rocks_engine.h"
@@ -46,7 +47,32 @@ absl::StatusOr<std::vector<HistorySource>> OpenSources(const SalvageOptions& opt
       return absl::Status(state.status().code(), absl::StrCat(source.name, ": ", state.status().message()));
     sources.push_back({source.name, *std::move(state)});
   }
+  const auto log_leads = [&options](AppliedPosition from, AppliedPosition to) {
+    return from.index + options.entries_after(from).value_or(0) >= to.index;
+  };
+  KEEL_RETURN_IF_ERROR(sources.front().state->GoBackBeforeHoles(log_leads));
   return sources;
+}
+
+// Holes of the history can be filled, but meta cannot. So a source with sound meta is the better one to restore.
+absl::Status CheckFirstIsBest(const std::vector<HistorySource>& sources, const SalvageOptions& options) {
+  const auto has_whole_meta = [](const DamagedState& state) {
+    return state.has_sound_meta() && !state.lacks_only_manifest();
+  };
+  const DamagedState& first = *sources.front().state;
+  if (has_whole_meta(first)) return absl::OkStatus();
+  for (const HistorySource& source : sources) {
+    const std::optional<StatePoint>& point = source.state->point();
+    const auto founding = first.meta().find(kBeginningKey);
+    if (founding != first.meta().end() && std::ranges::count(source.state->meta(), *founding) == 0) continue;
+    if (!has_whole_meta(*source.state) || !point.has_value() || !options.entries_after(point->applied).has_value())
+      continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("it may have lost leases or users, but ", source.name,
+                     " has not, and the log goes on from there; restore that one, and name ", sources.front().name,
+                     " with --with-log, and also with --fill-from if that one is damaged"));
+  }
+  return absl::OkStatus();
 }
 
 // With damaged meta the readable point may be an earlier one. It counts if the log leads from there to the present.
@@ -63,7 +89,11 @@ absl::StatusOr<std::optional<StatePoint>> UsablePoint(const std::vector<HistoryS
   return *entries > 0 && merged.whole_after <= point->current ? point : std::nullopt;
 }
 
+// Without a whole root, users have been lost.
 bool SuspendAuth(MetaEntries* meta) {
+  authpb::User root;
+  const auto user = meta->find(absl::StrCat(ToAbsl(kUserPrefix), kRootName));
+  if (user != meta->end() && root.ParseFromString(user->second) && HasRole(root, kRootName)) return false;
   const auto stored = meta->find(kAuthKey);
   auth::Settings settings;
   if (stored == meta->end() || !settings.ParseFromString(stored->second) || !settings.enabled()) return false;
@@ -83,11 +113,12 @@ MetaEntries MetaToKeep(const std::vector<HistorySource>& sources, SalvageLoss* l
   for (const HistorySource& source : sources) {
     for (const auto& [key, value] : source.state->meta()) {
       const bool is_rule = HasAnyPrefix(key, kRulePrefixes);
-      if (!(is_rule || key.starts_with(kLeasePrefix)) || !state.MayLack(key)) continue;
+      // A lease that is back does no harm, because a restore ends them all.
+      if (is_rule ? !state.MayLack(key) : !(key.starts_with(kLeasePrefix) && loss->may_lack_meta())) continue;
       if (meta.emplace(key, value).second && is_rule) loss->borrowed_rules.push_back(key);
     }
   }
-  loss->has_suspended_auth = !state.has_sound_meta() && SuspendAuth(&meta);
+  loss->has_suspended_auth = loss->may_lack_meta() && SuspendAuth(&meta);
   // The entry marks a state as bootstrapped, and a restore replaces its value.
   if (loss->has_position) meta.emplace(kClusterKey, EncodeNumber(1));
   const auto is_rule = [](const auto& entry) { return HasAnyPrefix(entry.first, kRulePrefixes); };
@@ -155,6 +186,7 @@ absl::StatusOr<bool> HasCutManifest(const SalvageOptions& options) {
 
 absl::StatusOr<SalvageLoss> SalvageState(const SalvageOptions& options, const std::string& dir) {
   KEEL_ASSIGN_OR_RETURN(const std::vector<HistorySource> sources, OpenSources(options));
+  KEEL_RETURN_IF_ERROR(CheckFirstIsBest(sources, options));
   const DamagedState& state = *sources.front().state;
   KEEL_ASSIGN_OR_RETURN(const std::optional<StatePoint> stored, UsablePoint(sources, options));
   const StatePoint point = stored.value_or(StatePoint{.applied = {}, .current = state.current()});
@@ -178,7 +210,7 @@ absl::StatusOr<SalvageLoss> SalvageState(const SalvageOptions& options, const st
   KEEL_RETURN_IF_ERROR(history.ForEachLive(merged, [&](ChangeId change, const KeyValueFields& fields) {
     if (fields.lease.value() != 0 && !meta.contains(LeaseKey(fields.lease))) {
       // With sound meta the lease has ended, and has taken the key with it.
-      if (loss.has_damaged_meta) loss.missing_keys.emplace_back(fields.key);
+      if (loss.may_lack_meta()) loss.missing_keys.emplace_back(fields.key);
       return absl::OkStatus();
     }
     const LastChange& last = merged.keys.at(ToAbsl(fields.key));

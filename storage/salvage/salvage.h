@@ -48,10 +48,9 @@ struct SalvageLoss {
   std::vector<Revision> source_revisions;  // Each source has reached that one.
   uint64_t content_hash = 0;               // It tells apart results that have lost different things.
 
+  bool may_lack_meta() const { return has_damaged_meta || lacks_manifest; }
   // Returns true if the result is proven to have the keys and leases of the undamaged state.
-  bool is_none() const {
-    return revisions.empty() && missing_keys.empty() && revived_keys.empty() && !has_damaged_meta && !lacks_manifest;
-  }
+  bool is_none() const { return revisions.empty() && missing_keys.empty() && revived_keys.empty() && !may_lack_meta(); }
 };
 
 // Returns true if the first source seems to open as an earlier state than it is, because its manifest has lost its end.

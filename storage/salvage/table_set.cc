@@ -112,7 +112,8 @@ absl::StatusOr<std::vector<ListedTable>> ListTables(const std::string& links) {
   std::vector<ListedTable> tables;
   tables.reserve(files.size());
   for (const rocksdb::LiveFileMetaData& file : files)
-    tables.push_back({file.relative_filename, file.column_family_name, file.size, file.smallestkey, file.largestkey});
+    tables.push_back(
+        {file.relative_filename, file.column_family_name, file.size, file.smallestkey, file.largestkey, file.level});
   return tables;
 }
 

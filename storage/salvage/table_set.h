@@ -23,6 +23,7 @@ struct ListedTable {
   uint64_t bytes = 0;
   std::string first_key = {};
   std::string last_key = {};
+  int level = -1;
 };
 
 // Makes the directory `links`, with a link to each file in `database`.

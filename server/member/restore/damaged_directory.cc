@@ -88,13 +88,13 @@ class SalvageSetup {
   storage::SalvageOptions options_;
 };
 
-std::string HowToLoseLess(const storage::SalvageLoss& loss) {
-  if (loss.revisions.empty() && loss.revived_keys.empty() && !loss.has_damaged_meta) return "";
+std::string HowToLoseLess(const RestoreOptions& options) {
   return absl::StrCat(
-      " A backup with --with-log loses nothing if the log reaches back to it. Otherwise ",
-      loss.has_damaged_meta ? "restore another member's directory, with this one as --with-log and --fill-from; or "
-                            : "",
-      "add --fill-from with the directory of each other member, even a damaged one, and with the newest backup.");
+      " A backup with --with-log loses nothing if the log reaches back to it, and `keelctl restore --with-log` needs "
+      "none if the log has never been truncated.",
+      options.fill_from.empty() ? " Otherwise add --fill-from with the directory of each other member, even a damaged "
+                                  "one, and with the newest backup."
+                                : "");
 }
 
 absl::Status CheckLossIsAccepted(const RestoreOptions& options, const storage::SalvageLoss& loss) {
@@ -102,7 +102,7 @@ absl::Status CheckLossIsAccepted(const RestoreOptions& options, const storage::S
       loss.damaged_files.empty() ? "it is damaged" : absl::StrCat("damage in ", JoinFirstOf(loss.damaged_files));
   if (!loss.is_none() && !options.skips_damage) {
     return absl::DataLossError(
-        absl::StrCat(damage, ": ", absl::StrJoin(DescribeLoss(loss), "; "), ".", HowToLoseLess(loss),
+        absl::StrCat(damage, ": ", absl::StrJoin(DescribeLoss(loss), "; "), ".", HowToLoseLess(options),
                      " To accept this, add --skip-damaged (docs/outage.md, \"From a damaged state\")"));
   }
   if (options.advances_revision || options.bump_revision > 0) return absl::OkStatus();
@@ -130,7 +130,9 @@ std::vector<std::string> DescribeLoss(const storage::SalvageLoss& loss) {
     sentences.push_back(
         absl::StrCat("keys come from ", JoinFirstOf(loss.unproven_sources), ", which may be of another cluster"));
   }
-  if (loss.lacks_manifest) sentences.emplace_back("nothing proves that all tables are there");
+  if (loss.lacks_manifest)
+    sentences.emplace_back(
+        "nothing proves that all tables are there, also those with leases, users, roles and namespaces");
   if (loss.has_damaged_meta) {
     sentences.emplace_back(
         "leases, users, roles and namespaces may be missing, older, or back after a deletion, and authentication may "
@@ -182,7 +184,7 @@ absl::Status CheckNoSourceIsAhead(const RestoreOptions& options, const storage::
     const storage::Revision revision = loss.source_revisions.at(i + 1);
     if (revision <= reached && !has_later_log) continue;
     return absl::FailedPreconditionError(
-        absl::StrCat("--fill-from ", source, " has later writes than the result, which would end at revision ",
+        absl::StrCat("--fill-from ", source, " reaches further than the result, which would end at revision ",
                      reached.value(), "; ", has_later_log ? "add it as --with-log too, or else " : "",
                      "restore that one, and name ", options.file, " with --fill-from if it is damaged"));
   }

@@ -69,7 +69,7 @@ absl::Status MendLossyState(const storage::SalvageLoss& loss, storage::StateStor
   storage::ApplyBatch batch = store->BeginBatch();
   batch.BeginEntry({.index = store->applied().index + 1, .term = store->applied().term});
   KEEL_RETURN_IF_ERROR(MixIntoHash(loss.content_hash, &batch));
-  if (loss.has_damaged_meta) {
+  if (loss.may_lack_meta()) {
     KEEL_RETURN_IF_ERROR(batch.EditAuth([&](storage::AuthBook* book) {
       MendAuth(loss.has_suspended_auth, book, restored);
       return absl::OkStatus();

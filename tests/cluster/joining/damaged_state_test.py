@@ -26,6 +26,10 @@ def tables_of(member):
     return sorted(pathlib.Path(member.name).glob("state/gen-*/*.sst"), key=lambda table: table.stat().st_size)
 
 
+def count_tables(member):
+    return len(list(pathlib.Path(member.name).glob("state/gen-*/*.sst")))
+
+
 def flip(file, offset):
     content = bytearray(file.read_bytes())
     content[offset] ^= 0x5A
@@ -47,9 +51,10 @@ def salvage(member, *flags, log=""):
 
 class DamagedStateTest(OutageCase):
     def fill(self, count, *flags):
-        """Returns running members that have KEYS in their tables."""
+        """Returns running members that have KEYS in their tables. The compaction keeps a restore from going back."""
         members = self.launch(*self.static(count, *flags))
         self.put(members[0], "first")
+        members[0].do("compaction", "2")
         for key in KEYS:
             members[0].call("kv/put", key=b64(key), value=b64(value_of(key)))
         self.assertTrue(all(self.has(member, KEYS[-1]) for member in members))
@@ -173,7 +178,7 @@ class DamagedStateTest(OutageCase):
         c.stop()
         self.crash(a, b)
         flags = f"--encryption-key-file={c.name}.key", f"--encryption-old-key-file={a.name}.key", f"--fill-from={a.name}"
-        self.assertIn("has later writes than the result", salvage(c, *flags))
+        self.assertIn("reaches further than the result", salvage(c, *flags))
         self.assertIn("restored 2 keys", salvage(c, *flags, log=a.name))
 
     def test_a_lost_root_denies_no_write_of_the_log_and_can_be_reset(self):
@@ -181,7 +186,7 @@ class DamagedStateTest(OutageCase):
         a.enable_auth()
         # The fourth table of meta makes RocksDB merge them, so root and the last settings end up in different ones.
         for user in "carl", "dora", "eve":
-            self.wait(lambda: len(list(pathlib.Path(a.name).glob("state/gen-*/*.sst"))) < 4)
+            self.wait(lambda: count_tables(a) < 4)
             a.do("--user=root:pw", "user", "add", f"{user}:pw")
             a.stop()
             self.launch(a)
@@ -203,6 +208,25 @@ class DamagedStateTest(OutageCase):
             self.assertIn("restored 10 keys", salvage(member, "--skip-damaged"))
             member.launch()
         self.says(a, "1 of the 2 initial members are new and have the same initial state")
+
+    def test_a_source_with_sound_meta_is_the_one_to_restore(self):
+        (a,) = self.fill(1)
+        a.do("snapshot", "save", "backup")
+        self.crash(a)
+        next(pathlib.Path(a.name).glob("state/gen-*/MANIFEST-*")).unlink()
+        self.assertIn("but backup has not", salvage(a, "--skip-damaged", "--fill-from=backup"))
+        self.assertIn("restored 11 keys", restore(a, "snapshot", "restore", "backup", log=a.name))
+
+    def test_the_log_stands_in_for_the_last_table(self):
+        (a,) = self.fill(1)
+        a.stop()  # RocksDB now merges the tables of meta, so it will leave the next one apart.
+        self.launch(a)
+        self.wait(lambda: count_tables(a) == 2)
+        self.put(a)
+        a.stop()
+        max(table for table in tables_of(a) if b"point" not in table.read_bytes()).unlink()
+        self.assertIn("all keys are restored", salvage(a))
+        self.assertEqual(self.wrong_keys(*self.launch(a)), [])
 
     def test_the_flags_refuse_what_they_cannot_mend(self):
         (a,) = self.fill(1)

@@ -21,6 +21,8 @@ void ReportSalvage(Context& context, const server::Restored& restored) {
                    "keys. The folder state alone has all readable writes up to revision "
                 << loss.last_revision.value() << ", and none of the log\n";
   }
+  if (loss.has_suspended_auth && restored.last_log_index != 0)
+    context.err << "Warning: users are lost, so the writes in the log were not checked against their rights\n";
   if (restored.lacks_root_password)
     context.err << "Warning: the password of root is lost; run `keelctl auth reset-root` on one restored directory\n";
   if (restored.has_users_without_auth) context.err << "Warning: there are users, but authentication is off\n";

@@ -54,7 +54,7 @@ void Spoil(const std::string& database, const std::string& text) {
   FAIL() << "no table of " << database << " has that text";
 }
 
-std::string Noise(uint64_t seed, size_t bytes) {
+std::string RandomText(uint64_t seed, size_t bytes) {
   std::mt19937_64 random(seed);
   std::string noise(bytes, '\0');
   for (char& each : noise) each = static_cast<char>(random());
@@ -62,7 +62,7 @@ std::string Noise(uint64_t seed, size_t bytes) {
 }
 
 // Such a value fills a block, and its end is too far in to get into the table's dictionary.
-std::string Large(uint64_t seed) { return Noise(seed, 10000); }
+std::string Large(uint64_t seed) { return RandomText(seed, 10000); }
 void SpoilLarge(const std::string& database, uint64_t seed) { Spoil(database, Large(seed).substr(9000, 20)); }
 
 using Keyspace = std::map<std::string, std::string>;  // The value is the whole serialized pair.
@@ -226,6 +226,37 @@ TEST_F(StateSalvageTest, ALostPointGoesBackToAnEarlierOneOnlyIfTheLogReachesThat
   EXPECT_THAT(WrongKeys(), IsEmpty());
 }
 
+TEST_F(StateSalvageTest, DamageThatTheLogCoversCostsNothing) {
+  PutLarge(0, 3);
+  ASSERT_TRUE(store_->Flush().ok());
+  const AppliedPosition earlier = store_->applied();
+  PutLarge(3, 6);
+  const std::string database = Copy();
+  SpoilLarge(database, 4);
+  ASSERT_EQ(Salvage({database}, 3), absl::OkStatus());
+  EXPECT_TRUE(loss_.is_none());
+  EXPECT_EQ(result_->applied(), earlier);
+  EXPECT_THAT(WrongKeys(), ElementsAre("k3", "k4", "k5"));
+  ASSERT_EQ(Salvage({database}, 2), absl::OkStatus());
+  EXPECT_THAT(WrongKeys(), ElementsAre("k4"));
+}
+
+TEST_F(StateSalvageTest, AKeyThatGoesWithItsLeaseIsNamed) {
+  Apply([](ApplyBatch& batch) { EXPECT_TRUE(batch.LeaseGrant(LeaseId(5), 60).ok()); });
+  ASSERT_TRUE(store_->Flush().ok());
+  Put("leased", "", 5);
+  const std::string backup = Copy();
+  const std::string database = CopyOf(backup);
+  fs::remove(FilesOf(database, "MANIFEST").at(0));
+  for (const fs::path& table : FilesOf(database, ".sst")) {
+    if (ContentOf(table).find("lease/") != std::string::npos) fs::remove(table);
+  }
+  ASSERT_EQ(Salvage({database}), absl::OkStatus());
+  EXPECT_THAT(loss_.missing_keys, ElementsAre("leased"));
+  ASSERT_EQ(Salvage({database, backup}), absl::OkStatus());
+  EXPECT_THAT(WrongKeys(), IsEmpty());
+}
+
 TEST_F(StateSalvageTest, ALostManifestCostsNoKeyAndLetsNoBackupBringOneBack) {
   PutLarge(0, 5);
   const std::string backup = Copy();
@@ -235,7 +266,7 @@ TEST_F(StateSalvageTest, ALostManifestCostsNoKeyAndLetsNoBackupBringOneBack) {
   CompactPhysically();
   const std::string database = Copy();
   fs::remove(FilesOf(database, "MANIFEST").at(0));
-  ASSERT_EQ(Salvage({database, backup}, 0), absl::OkStatus());
+  ASSERT_EQ(Salvage({database, backup}), absl::OkStatus());
   EXPECT_THAT(WrongKeys(), IsEmpty());
   EXPECT_EQ(result_->applied(), store_->applied());
   EXPECT_FALSE(loss_.is_none());
@@ -243,7 +274,7 @@ TEST_F(StateSalvageTest, ALostManifestCostsNoKeyAndLetsNoBackupBringOneBack) {
 
 TEST_F(StateSalvageTest, AnEditOfSeveralBlocksMakesAWholeManifest) {
   for (const size_t bytes : {1, 32761, 32762, 100000}) {
-    const std::string manifest = ManifestOf(Noise(bytes, bytes));
+    const std::string manifest = ManifestOf(RandomText(bytes, bytes));
     EXPECT_EQ(ScanManifest(manifest).whole_bytes, manifest.size());
     EXPECT_EQ(manifest.size(), bytes + 7 * ((bytes + 32760) / 32761));
   }
@@ -260,7 +291,7 @@ class RandomSalvageTest : public StateSalvageTest, public ::testing::WithParamIn
       Delete(key);
       if (store_->current_revision() == before) return;
     } else {
-      Put(key, Noise(random_(), Below(10) == 0 ? 4000 : 150));
+      Put(key, RandomText(random_(), Below(10) == 0 ? 4000 : 150));
     }
     last_change_[key] = store_->current_revision();
   }
