@@ -140,7 +140,7 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
     if (!base->is_base() || base->name.directory_id != rule.origin.directory_id) continue;
     if (base->is_forbidden() && !pruned->has_base) return base->problem;
     if (!base->is_usable()) continue;
-    pruned->has_base = true;
+    pruned->has_base |= base->header.first.time <= rule.last_base;
     const absl::Time newer_base = std::exchange(pruned->first_base, base->header.first.time);
     if (base->header.first.time > rule.taken_by || base->header.running > rule.running_by) continue;
     const std::vector<const ArchiveFile*> expired = FilesBefore(*history, base->name, rule.origin);

@@ -22,6 +22,7 @@ struct RetentionRule {
   absl::Time taken_by;
   absl::Duration running_by = absl::InfiniteDuration();
   absl::Time now = absl::InfiniteFuture();
+  absl::Time last_base = absl::InfiniteFuture();  // The member took its last base then. A later one is a copy's.
 };
 
 struct Pruned {

@@ -10,6 +10,7 @@ namespace {
 // Returns true if another member's chain leads from the end of `early` into `late`. The cluster has then gone on while
 // one directory was set back, and that one has caught up.
 bool Bridges(const FileList& bridge, const FileList& early, const FileList& late) {
+  if (bridge.front()->name.directory_id == early.front()->name.directory_id) return false;
   if (Contradict(bridge, early) || Contradict(bridge, late)) return false;
   const ArchiveFile* const end = early.back();
   const auto next = std::ranges::find_if(late, [end](auto* file) { return EndIndex(file) >= EndIndex(end); });
@@ -45,16 +46,28 @@ bool Alternate(const FileList& a, const FileList& b) {
 
 // Returns true if `late` has served after `early`, although it has begun before all entries of that one.
 bool HasReturnedBehind(const FileList& late, const FileList& early, const Chains& unforked) {
-  const auto bridges = [&](const FileList& bridge) {
-    return bridge.front()->name.directory_id != late.front()->name.directory_id && Bridges(bridge, late, early);
-  };
+  const auto bridges = [&](const FileList& bridge) { return Bridges(bridge, late, early); };
   return FindClockLead(late, early) > kUpToDate && std::ranges::none_of(unforked, bridges);
+}
+
+// Returns true if the chains cover the same entries, and one has reached further with an earlier file. A single writer
+// numbers its files in a row.
+bool OverlapOutOfOrder(const FileList& a, const FileList& b) {
+  const auto overtakes = [](const FileList& further, const FileList& other) {
+    const ArchiveFile* const end = other.back();
+    return BeginOf(further).position.index < EndIndex(end) &&
+           std::ranges::any_of(further, [end](const ArchiveFile* file) {
+             return EndIndex(file) > EndIndex(end) && file->name.sequence <= end->name.sequence;
+           });
+  };
+  return overtakes(a, b) || overtakes(b, a);
 }
 
 // Returns true if two chains of one directory belong to different sides.
 bool AreRivals(const FileList& a, const FileList& b, const Chains& unforked) {
   // The retention may have removed the fork.
-  if (!Fork(a, b)) return Alternate(a, b) || HasReturnedBehind(a, b, unforked) || HasReturnedBehind(b, a, unforked);
+  if (!Fork(a, b) && !OverlapOutOfOrder(a, b))
+    return Alternate(a, b) || HasReturnedBehind(a, b, unforked) || HasReturnedBehind(b, a, unforked);
   FileList early = Without(a, b);
   FileList late = Without(b, a);
   if (early.empty() || late.empty()) return false;

@@ -345,7 +345,8 @@ void Sealer::StartJob() {
     job.retention = {.origin = OwnOrigin(),
                      .taken_by = expires ? time_of_day - options_.retention : absl::InfinitePast(),
                      .running_by = running - options_.retention,
-                     .now = time_of_day};
+                     .now = time_of_day,
+                     .last_base = job.base.has_value() ? job.base->header.first.time : progress_.base_taken};
   }
   has_job_ = job.base.has_value() || job.retention.has_value();
   if (has_job_) parts_.base_writer->Enqueue(std::move(job));

@@ -82,7 +82,7 @@ class TwoSidesTest(OutageCase):
     def start_copies_of_a_paused_member(self, count, *flags):
         (original,) = self.launch(*self.static(1, "--archive-dir=archive", *flags))
         self.put(original, "early")
-        self.wait(lambda: glob.glob("archive/*.base"))
+        self.wait(lambda: "wrote a base" in original.log())
         original.pause()
         clones = [self.static(1, "--archive-dir=archive", *flags)[0] for _ in range(count)]
         for clone in clones:
@@ -115,6 +115,39 @@ class TwoSidesTest(OutageCase):
         self.wait(lambda: original.log().count("wrote a base") > bases)
         self.put(original)
         self.wait(lambda: len(re.findall("(keeping|removed) expired files", original.log())) > 5)
+        original.stop()
+        self.assertCountEqual(self.restore_each_side("kept", "other side"), [["kept"], ["other side"]])
+
+    def prune_with_a_base_of_the_copy(self, clone):
+        for _ in range(10):
+            self.put(clone, "other side")
+        clone.stop()
+        clone.set("--archive-base-interval=1s")
+        self.launch(clone)
+        self.wait(lambda: "wrote a base" in clone.log())
+        self.put(clone, "other side")
+        clone.stop()
+        self.wait(lambda: run(KEELCTL, "archive", "prune", "archive", "--retention=1s") and len(glob.glob("archive/*.base")) == 1)
+
+    def test_a_member_does_not_take_the_base_of_its_copy_for_its_own(self):
+        original, clone = self.start_copies_of_a_paused_member(1, "--archive-interval=200ms")
+        self.prune_with_a_base_of_the_copy(clone)
+        original.resume()
+        self.wait(lambda: self.put(original) or original.log().count("wrote a base") > 1)
+        original.stop()
+        self.assertCountEqual(self.restore_each_side("kept", "other side"), [["kept"], ["other side"]])
+
+    def test_a_side_that_returns_with_a_longer_log_is_not_merged_with_its_copy(self):
+        original, clone = self.start_copies_of_a_paused_member(1, "--archive-interval=1h")
+        original.resume()
+        for _ in range(60):
+            self.put(original)
+        kill(original)
+        self.prune_with_a_base_of_the_copy(clone)
+        original.set("--archive-base-interval=1s")
+        self.launch(original)
+        self.wait(lambda: original.log().count("wrote a base") > 1)
+        self.put(original)
         original.stop()
         self.assertCountEqual(self.restore_each_side("kept", "other side"), [["kept"], ["other side"]])
 
