@@ -143,11 +143,9 @@ bool IsContested(const History& history, const History& branch) {
     const auto is_sibling = [file](const ArchiveFile* other) { return other->header.first == file->header.first; };
     return EndTime(file) + kUpToDate < file->header.first.time && std::ranges::any_of(kept, is_sibling);
   });
-  // Only the clocks say that files which lie before all of the branch are the later ones.
-  const bool lies_before = !is_recovery && !has_skipped &&
-                           FirstIndex(std::ranges::min(own, {}, FirstIndex)) < shared.index &&
-                           left.size() == branch_ids.size();
-  const bool may_overrule = !has_slow_clock && !lies_before && !HasRunBeside(own, kept, left) &&
+  // The sides share no file, so the branch has served for longer than the retention.
+  const bool has_outlasted_fork = !is_recovery && !has_skipped && left.size() == branch_ids.size();
+  const bool may_overrule = !has_slow_clock && !has_outlasted_fork && !HasRunBeside(own, kept, left) &&
                             (!is_recovery || has_skipped || HasPausedFor(kept, forked, ended));
   const auto [first, last] = std::ranges::minmax(own, {}, ServedTime);
   return (ServedTime(first) < ended || !may_overrule) &&
