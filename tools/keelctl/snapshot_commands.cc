@@ -270,10 +270,8 @@ void AddRestoreFlags(CLI::App* command, RestoreFlags* flags) {
   command->add_flag("--skip-hash-check", flags->skip_hash_check,
                     "accept a file that has no SHA-256 checksum at its end");
   if (command->get_name() != "restore") return;
-  command
-      ->add_option("--fill-from", flags->fill_from,
-                   "take what a damaged directory lacks from this backup or stopped member's directory; may be repeated")
-      ->allow_extra_args(false);
+  command->add_option("--fill-from", flags->fill_from,
+                      "take what a damaged directory lacks from this backup or member's directory; may be repeated");
   command->add_flag("--skip-damaged", flags->skip_damaged, "accept the loss of what a damaged directory still lacks");
 }
 

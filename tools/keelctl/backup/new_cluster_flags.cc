@@ -63,11 +63,8 @@ void NewClusterFlags::AddTo(CLI::App* command) {
       ->check(not_empty);
   command->add_option("--encryption-key-command", encryption.command, "the same, with the key that this command prints")
       ->check(not_empty);
-  command
-      ->add_option("--encryption-old-key-file", encryption.old_files,
-                   "also read members' files with the key in this file; may be repeated")
-      ->allow_extra_args(false)
-      ->check(not_empty);
+  command->add_option("--encryption-old-key-file", encryption.old_files,
+                      "also read members' files with the key in this file; may be repeated");
 }
 
 Outcome NewClusterFlags::Resolve(server::RestoreOptions* options) const {
