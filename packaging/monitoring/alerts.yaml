@@ -187,6 +187,12 @@ groups:
         annotations:
           summary: Archiving keeps failing on {{ $labels.instance }} of {{ $labels.job }}.
           description: The member retries. Its log says why the archive directory or the archive command fails.
+      - alert: KeelArchiveContested
+        expr: keel_archive_contested{job=~".*keel.*"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Two sides of {{ $labels.job }} have written into the archive of {{ $labels.instance }}.
+          description: Copies or given-up members may be serving. `keelctl archive status` lists the sides.
       - alert: KeelArchiveBaseOld
         expr: time() - keel_archive_last_base_timestamp_seconds{job=~".*keel.*"} > 2 * 24 * 3600
         for: 1h

@@ -114,6 +114,9 @@ void AddArchiveSeries(const archive::Archiver* archiver, Metrics* metrics) {
       {.name = "keel_archive_failing",
        .help = "1 if the last attempt to write a base snapshot, or to read and prune the archive, has failed.",
        .value = [archiver] { return archiver->stats().is_failing ? 1.0 : 0.0; }});
+  metrics->AddSeries({.name = "keel_archive_contested",
+                      .help = "1 if this member has found that two sides of its cluster have written into the archive.",
+                      .value = [archiver] { return archiver->stats().is_contested ? 1.0 : 0.0; }});
   metrics->AddSeries(
       {.name = "keel_archive_last_base_timestamp_seconds",
        .help = "When this member took the newest base snapshot that the archive has; 0: there is none yet.",

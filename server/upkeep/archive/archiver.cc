@@ -107,7 +107,8 @@ class ArchiverImpl final : public Archiver {
             .last_base = sealer_.last_base_time(),
             .backlog_bytes = backlog.piece_bytes,
             .first_base = sealer_.first_base_time(),
-            .is_failing = sealer_.is_failing()};
+            .is_failing = sealer_.is_failing(),
+            .is_contested = sealer_.is_contested()};
   }
 
  private:

@@ -30,6 +30,7 @@ struct ArchiveStats {
   uint64_t backlog_bytes = 0;
   absl::Time first_base;    // When the archive's oldest base was taken, or the epoch if that is not known.
   bool is_failing = false;  // The last attempt at a base or at retention has failed, which the lag does not show.
+  bool is_contested = false;
 };
 
 // Wraps the member's state machine. Records when entries are applied, and keeps them in the Raft log until they are

@@ -142,13 +142,16 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
     if (!base->is_usable()) continue;
     pruned->has_base |= base->header.first.time <= rule.last_base;
     const absl::Time newer_base = std::exchange(pruned->first_base, base->header.first.time);
-    if (base->header.first.time > rule.taken_by || base->header.running > rule.running_by) continue;
-    const std::vector<const ArchiveFile*> expired = FilesBefore(*history, base->name, rule.origin);
-    if (expired.empty()) break;
-    if (!branches.has_value()) {
+    const bool is_old = base->header.first.time <= rule.taken_by && base->header.running <= rule.running_by;
+    const FileList expired = is_old ? FilesBefore(*history, base->name, rule.origin) : FileList();
+    // The search may read every header. A bucket charges for that, so there it waits until files have expired.
+    if (!branches.has_value() && (!dir.is_bucket() || !expired.empty())) {
       KEEL_RETURN_IF_ERROR(CheckLastPieces(dir, history));
       KEEL_ASSIGN_OR_RETURN(branches, FindEndOfBranches(dir, *history));
+      pruned->is_contested |= branches->is_contested;
     }
+    if (!is_old) continue;
+    if (expired.empty()) break;
     pruned->is_paused = !branches->Admits(&*base) || HasBaseOfReturnedSide(expired, rule);
     if (pruned->is_paused) continue;
     // Verifies this base before removing older files, because restores will depend on it.

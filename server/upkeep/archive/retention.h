@@ -26,11 +26,12 @@ struct RetentionRule {
 };
 
 struct Pruned {
-  bool has_base = false;   // The archive holds a base of this member.
-  bool has_gap = false;    // One of its files after its newest base is missing.
-  bool is_paused = false;  // Expired files are kept because of another branch.
-  uint64_t files = 0;      // The number of removed files.
-  absl::Time first_base;   // When the member's oldest remaining base was taken, or the epoch if there is none.
+  bool has_base = false;      // The archive holds a base of this member.
+  bool has_gap = false;       // One of its files after its newest base is missing.
+  bool is_paused = false;     // Expired files are kept because of another branch.
+  bool is_contested = false;  // Two sides have written this member's history.
+  uint64_t files = 0;         // The number of removed files.
+  absl::Time first_base;      // When the member's oldest remaining base was taken, or the epoch if there is none.
 };
 
 absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rule);

@@ -424,6 +424,8 @@ void Sealer::JobEnded(const BaseWriter::Outcome& outcome) {
   if (!pruned.ok()) return;
   first_base_micros_ = absl::ToUnixMicros(pruned->first_base);
   if (pruned->files > 0) KEEL_LOG_INFO("removed expired files from the archive", {{"files", pruned->files}});
+  if (!is_contested_.exchange(pruned->is_contested) && pruned->is_contested)
+    KEEL_LOG_WARN("two sides of this cluster have written into the archive; see `keelctl archive status`");
   if (pruned->is_paused)
     KEEL_LOG_WARN("keeping expired files because of an abandoned or contested branch; see `keelctl archive status`");
   if (!pruned->has_base && !progress_.needs_base) {

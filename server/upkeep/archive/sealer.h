@@ -53,6 +53,7 @@ class Sealer {
   uint64_t failures() const;          // Counts failed attempts and gaps.
   absl::Time first_base_time() const { return absl::FromUnixMicros(first_base_micros_); }
   bool is_failing() const { return base_retry_.is_failing() || retention_retry_.is_failing(); }
+  bool is_contested() const { return is_contested_; }
 
  private:
   absl::Status Open();
@@ -109,6 +110,7 @@ class Sealer {
   std::atomic<uint64_t> held_bytes_max_;
   std::atomic<uint64_t> gaps_ = 0;
   std::atomic<int64_t> first_base_micros_ = 0;  // The time of the oldest base that retention last found.
+  std::atomic<bool> is_contested_ = false;
   mutable absl::Mutex mu_;
   absl::Time without_base_since_ ABSL_GUARDED_BY(mu_);
   absl::Time last_base_time_ ABSL_GUARDED_BY(mu_);

@@ -102,6 +102,15 @@ class TwoSidesTest(OutageCase):
         names = [member.name for member in members]
         self.assertCountEqual(self.restore_each_side(*names), [[name] for name in names])
 
+    def test_doctor_warns_of_a_copy_that_writes_into_the_archive_before_any_file_expires(self):
+        original, clone = self.start_copies_of_a_paused_member(1, "--archive-interval=200ms", "--archive-retention=10s")
+        original.resume()
+        self.put(original)
+        self.put(clone, "other side")
+        for member in original, clone:
+            self.wait(lambda member=member: member.metric("keel_archive_contested") == 1)
+            self.assertIn("two sides of this cluster in its archive", member.ctl("doctor").text)
+
     def test_the_retention_spares_a_side_that_returns_behind_its_copy(self):
         flags = "--archive-interval=200ms", "--archive-retention=2s", "--archive-base-interval=1s"
         original, clone = self.start_copies_of_a_paused_member(1, *flags)

@@ -252,6 +252,15 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="KeelArchiveFailing",job="keel-bad"}', value: 1}]}
 
+  - name: KeelArchiveContested
+    interval: 1m
+    input_series:
+      - {series: 'keel_archive_contested{job="keel-bad",instance="a"}', values: '0 0 1x3'}
+      - {series: 'keel_archive_contested{job="keel-good",instance="a"}', values: '0x5'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="KeelArchiveContested",job="keel-bad"}', value: 1}]}
+
   - name: KeelArchiveBaseOld
     interval: 1m
     input_series:

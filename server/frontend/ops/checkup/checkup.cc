@@ -561,6 +561,13 @@ class Examination {
       const double lag = page.Sum("keel_archive_lag_seconds");
       const double limit = page.Sum("keel_archive_lag_limit_seconds");
       most = std::max(most.value_or(0), lag);
+      if (page.Sum("keel_archive_contested") > 0) {
+        Say(Severity::kWarning, "archive",
+            absl::StrFormat("%s has found two sides of this cluster in its archive, so a restore needs --history and "
+                            "no file expires",
+                            Named(member)),
+            "`keelctl archive status` lists the sides; stop the one to give up, and this ends a day later");
+      }
       constexpr char kLastBase[] = "keel_archive_last_base_timestamp_seconds";
       const bool has_only_failed =
           page.has(kLastBase) && page.Sum(kLastBase) == 0 && page.Sum("keel_archive_failures_total") > 0;
