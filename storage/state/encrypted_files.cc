@@ -1,6 +1,7 @@
 #include "storage/state/encrypted_files.h"
 
 #include <unistd.h>
+#include <algorithm>
 #include <cerrno>
 #include <optional>
 #include <system_error>
@@ -8,6 +9,7 @@
 
 #include "rocksdb/env_encryption.h"
 #include "storage/encryption/data_file.h"
+#include "storage/state/table_tail.h"
 
 namespace keel::storage {
 namespace {
@@ -45,6 +47,18 @@ void AddCipher(const DataKey& key, std::unique_ptr<File>* file) {
   *file = std::make_unique<Encrypted>(std::move(*file), std::make_unique<DataKeyStream>(key), kEnvelopeBytes);
 }
 
+// An error of the read is left to RocksDB, which meets it next.
+IOStatus CheckTableTail(const std::string& path, const rocksdb::FSRandomAccessFile& file, uint64_t bytes) {
+  // A scrub reads with direct I/O, so the buffer and the offset are aligned.
+  alignas(kTableTailBytes) char buffer[2 * kTableTailBytes];
+  const uint64_t offset = (std::max(bytes, kTableTailBytes) / kTableTailBytes - 1) * kTableTailBytes;
+  rocksdb::Slice tail;
+  const bool is_read =
+      file.Read(offset, sizeof buffer, {}, &tail, buffer, nullptr).ok() && offset + tail.size() == bytes;
+  if (!is_read || !HasDamagedTail(tail.ToStringView(), bytes)) return IOStatus::OK();
+  return IOStatus::Corruption("the footer or the properties are damaged in " + path);
+}
+
 class EncryptingFileSystem final : public rocksdb::FileSystemWrapper {
  public:
   EncryptingFileSystem() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
@@ -68,7 +82,10 @@ class EncryptingFileSystem final : public rocksdb::FileSystemWrapper {
     IOStatus status = ReadKey(path, options, &key);
     if (status.ok()) status = target()->NewRandomAccessFile(path, options, file, context);
     if (status.ok() && key.has_value()) AddCipher<rocksdb::EncryptedRandomAccessFile>(*key, file);
-    return status;
+    uint64_t bytes = 0;
+    if (!status.ok() || !path.ends_with(".sst") || !target()->GetFileSize(path, {}, &bytes, context).ok())
+      return status;
+    return CheckTableTail(path, **file, bytes - (key.has_value() ? kEnvelopeBytes : 0));
   }
 
   IOStatus NewWritableFile(const std::string& path, const FileOptions& options,
