@@ -152,7 +152,7 @@ absl::Status DamagedState::JudgeUnlistedTables() {
 
 absl::Status DamagedState::FindRevisions() {
   if (point_.has_value()) {
-    current_ = point_->current;
+    reached_ = current_ = point_->current;
     compacted_ = point_->compact;
   }
   if (const auto ranges = meta_.find(kCompactRangesKey); ranges != meta_.end())
@@ -161,10 +161,14 @@ absl::Status DamagedState::FindRevisions() {
     const std::unique_ptr<RecordCursor> cursor = Records();
     for (; cursor->valid(); cursor->Next()) current_ = std::max(current_, cursor->change().revision);
     KEEL_RETURN_IF_ERROR(cursor->status());
+    reached_ = current_;
     for (const TableGap& gap : history_gaps_) {
       const std::optional<StoredKey> key = DecodeStoredKey(gap.before_key.value_or(""));
-      if (key.has_value() && key->change.revision > current_) current_ = ChangeAt(key->change, kPlaceMax).revision;
+      if (!key.has_value() || key->change.revision <= reached_) continue;
+      reached_ = key->change.revision;
+      current_ = std::max(current_, ChangeAt(key->change, kPlaceMax).revision);
     }
+    if (reached_ < current_) holes_.push_back({.from = {.revision = reached_}, .to = {.revision = current_ + 1}});
     compacted_ = current_;
   }
   for (const TableGap& gap : history_gaps_) holes_.push_back(HoleOf(gap, compacted_, current_));
@@ -187,7 +191,7 @@ absl::Status DamagedState::GoBackBeforeHoles(absl::FunctionRef<bool(AppliedPosit
     if (!is_usable(point->applied, point_->applied)) break;
     meta_ = std::move(meta);
     point_ = point;
-    current_ = point->current;
+    reached_ = current_ = point->current;
     holes_.clear();
     break;
   }

@@ -57,6 +57,8 @@ class DamagedState {
   // Without sound meta this may be an earlier point.
   const std::optional<StatePoint>& point() const { return point_; }
 
+  // Without sound meta the last revision may be unknown. It then lies between these two.
+  Revision reached() const { return reached_; }
   Revision current() const { return current_; }
   // Compaction has removed no record of a later revision than this one.
   Revision compacted() const { return compacted_; }
@@ -80,6 +82,7 @@ class DamagedState {
   std::vector<ChangeRange> holes_;
   MetaEntries meta_;
   std::optional<StatePoint> point_;
+  Revision reached_{1};
   Revision current_{1};
   Revision compacted_;
   std::vector<std::string> damaged_files_;

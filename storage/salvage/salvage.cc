@@ -197,8 +197,8 @@ absl::StatusOr<SalvageLoss> SalvageState(const SalvageOptions& options, const st
   loss.has_damaged_meta = !state.has_sound_meta();
   loss.has_position = stored.has_value();
   loss.lacks_manifest = state.lacks_only_manifest();
-  loss.last_revision = state.current();
-  for (const HistorySource& source : sources) loss.source_revisions.push_back(source.state->current());
+  loss.last_revision = state.reached();
+  for (const HistorySource& source : sources) loss.source_revisions.push_back(source.state->reached());
   for (const ChangeRange& range : history.LostChanges())
     loss.revisions.emplace_back(range.from.revision, range.to.revision - (range.to.sub == 0 ? 1 : 0));
   if (!loss.revisions.empty()) ConsultIndexFile(state.index_path(), history, &merged, &loss);

@@ -48,6 +48,7 @@ struct SalvageLoss {
   std::vector<Revision> source_revisions;  // Each source has reached that one.
   uint64_t content_hash = 0;               // It tells apart results that have lost different things.
 
+  bool is_of_salvage() const { return !source_revisions.empty(); }  // Otherwise nothing has filled this in.
   bool may_lack_meta() const { return has_damaged_meta || lacks_manifest; }
   // Returns true if the result is proven to have the keys and leases of the undamaged state.
   bool is_none() const { return revisions.empty() && missing_keys.empty() && revived_keys.empty() && !may_lack_meta(); }

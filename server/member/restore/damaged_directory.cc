@@ -4,9 +4,11 @@
 #include <filesystem>
 #include <functional>
 #include <optional>
+#include <set>
 #include <system_error>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
@@ -97,17 +99,14 @@ std::string HowToLoseLess(const RestoreOptions& options) {
                                 : "");
 }
 
-absl::Status CheckLossIsAccepted(const RestoreOptions& options, const storage::SalvageLoss& loss) {
-  const std::string damage =
-      loss.damaged_files.empty() ? "it is damaged" : absl::StrCat("damage in ", JoinFirstOf(loss.damaged_files));
-  if (!loss.is_none() && !options.skips_damage) {
-    return absl::DataLossError(
-        absl::StrCat(damage, ": ", absl::StrJoin(DescribeLoss(loss), "; "), ".", HowToLoseLess(options),
-                     " To accept this, add --skip-damaged (docs/outage.md, \"From a damaged state\")"));
-  }
-  if (options.advances_revision || options.bump_revision > 0) return absl::OkStatus();
-  return absl::DataLossError(
-      absl::StrCat(damage, ": all keys can be restored, but without their history; ", "add --advance-revision"));
+std::string NameAffectedKeys(const storage::SalvageLoss& loss, std::set<std::string> keys) {
+  for (const auto* const list : {&loss.missing_keys, &loss.older_keys, &loss.revived_keys})
+    keys.insert(list->begin(), list->end());
+  if (keys.empty()) return "";
+  std::vector<std::string> names;
+  names.reserve(keys.size());
+  for (const std::string& key : keys) names.push_back(absl::Utf8SafeCHexEscape(key));
+  return "; among the affected keys are " + JoinFirstOf(std::move(names));
 }
 
 }  // namespace
@@ -145,6 +144,22 @@ std::vector<std::string> DescribeLoss(const storage::SalvageLoss& loss) {
   return sentences;
 }
 
+absl::Status CheckLossIsAccepted(const RestoreOptions& options, const storage::SalvageLoss& loss,
+                                 const Restored& restored) {
+  const std::string damage =
+      absl::StrCat("the state of ", options.file, ": ", loss.damaged_files.empty() ? "it is damaged" : "damage in ",
+                   JoinFirstOf(loss.damaged_files));
+  if (!loss.is_none() && !options.skips_damage) {
+    return absl::DataLossError(
+        absl::StrCat(damage, ": ", absl::StrJoin(DescribeLoss(loss), "; "),
+                     restored.may_have_diverged ? "; writes in the log may have another outcome than before" : "",
+                     NameAffectedKeys(loss, restored.refused_keys), ".", HowToLoseLess(options),
+                     " To accept this, add --skip-damaged (docs/outage.md, \"From a damaged state\")"));
+  }
+  if (options.advances_revision || options.bump_revision > 0) return absl::OkStatus();
+  return absl::DataLossError(damage + ": all keys can be restored, but without their history; add --advance-revision");
+}
+
 absl::StatusOr<bool> HasCutManifest(const RestoreOptions& options, const std::string& generation,
                                     const std::string& dir) {
   KEEL_ASSIGN_OR_RETURN(const bool is_cut, storage::HasCutManifest(SalvageSetup(options, generation, dir).options()));
@@ -169,7 +184,7 @@ absl::Status SalvageGeneration(const RestoreOptions& options, const std::string&
     salvage.sources.push_back({source, *database});
   }
   KEEL_ASSIGN_OR_RETURN(*loss, storage::SalvageState(salvage, dir));
-  return CheckLossIsAccepted(options, *loss);
+  return absl::OkStatus();
 }
 
 absl::Status CheckNoSourceIsAhead(const RestoreOptions& options, const storage::SalvageLoss& loss,

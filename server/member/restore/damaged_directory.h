@@ -12,7 +12,7 @@
 
 namespace keel::server {
 
-// Puts what is left of `generation` into `dir`, and fills in `loss`. Fails unless `options` accept that loss.
+// Puts what is left of `generation` into `dir`, and fills in `loss`.
 absl::Status SalvageGeneration(const RestoreOptions& options, const std::string& generation, const std::string& dir,
                                storage::SalvageLoss* loss);
 
@@ -24,6 +24,10 @@ absl::StatusOr<bool> HasCutManifest(const RestoreOptions& options, const std::st
 // Fails if a source of `options.fill_from` has later writes than `store`, which has replayed its logs.
 absl::Status CheckNoSourceIsAhead(const RestoreOptions& options, const storage::SalvageLoss& loss,
                                   const storage::StateStore& store);
+
+// Fails unless `options` accept the loss of a salvage, and what the replay of the logs has added to it.
+absl::Status CheckLossIsAccepted(const RestoreOptions& options, const storage::SalvageLoss& loss,
+                                 const Restored& restored);
 
 // Returns a sentence for each kind of loss. They do not name the keys.
 std::vector<std::string> DescribeLoss(const storage::SalvageLoss& loss);

@@ -143,7 +143,9 @@ absl::StatusOr<Restored> RestoreMemberDirectory(RestoreOptions options) {
   storage::SalvageLoss loss;
   options.loss = &loss;
   options.after_replay = [&](storage::StateStore* store, Restored* restored) {
+    if (!loss.is_of_salvage()) return absl::OkStatus();
     KEEL_RETURN_IF_ERROR(CheckNoSourceIsAhead(options, loss, *store));
+    KEEL_RETURN_IF_ERROR(CheckLossIsAccepted(options, loss, *restored));
     return loss.is_none() ? absl::OkStatus() : MendLossyState(loss, store, restored);
   };
   const auto unpack = [&](const std::string& dir) {

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <map>
 #include <span>
+#include <utility>
 #include <vector>
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
@@ -183,10 +184,11 @@ absl::StatusOr<std::string> WhyTailMayBeReplaced(const RestoreOptions& options, 
                       "may have its writes");
 }
 
-// Compares the last hash that each member has noted within `log`. Returns false if there is none, or if one
-// differs and `may_differ`.
+// Compares the last hash that each member has noted within `log`. Returns false if there is none. A state that
+// has lost something may lead to another hash. It then has `lossy`, which learns of the entries that no hash vouches
+// for.
 absl::StatusOr<bool> ReplayAndCompare(const storage::LogRun& log, const FormerCluster& logs,
-                                      const storage::Keyring& keys, bool may_differ, storage::StateStore* store) {
+                                      const storage::Keyring& keys, Restored* lossy, storage::StateStore* store) {
   std::multimap<raft::Index, std::pair<NotedHash, const FormerLog*>> checks;
   for (const FormerLog& each : logs) {
     const std::vector<NotedHash> hashes = ReadHashFile(each.dir, keys);
@@ -195,14 +197,23 @@ absl::StatusOr<bool> ReplayAndCompare(const storage::LogRun& log, const FormerCl
     if (last != hashes.end()) checks.insert({last->entry.index, {*last, &each}});
   }
   std::span<const raft::Entry> rest = log.entries;
+  const auto replay = [&](size_t count) {
+    const std::span<const raft::Entry> entries = std::exchange(rest, rest.subspan(count)).first(count);
+    if (lossy == nullptr) return ReplayEntries(entries, store);
+    lossy->may_have_diverged |= std::ranges::count(entries, raft::EntryType::kCommand, &raft::Entry::type) > 0;
+    return ReplayEntries(entries, store, &lossy->refused_keys);
+  };
   for (const auto& [index, check] : checks) {
     const auto& [noted, source] = check;
-    const size_t count = index.value() - store->applied().index;
-    KEEL_RETURN_IF_ERROR(ReplayEntries(rest.first(count), store));
-    rest = rest.subspan(count);
-    if (noted.Matches(store->hash_samples().back().hash)) continue;
-    if (may_differ) {
-      KEEL_RETURN_IF_ERROR(ReplayEntries(rest, store));
+    KEEL_RETURN_IF_ERROR(replay(index.value() - store->applied().index));
+    if (noted.Matches(store->hash_samples().back().hash)) {
+      if (lossy == nullptr) continue;
+      lossy->may_have_diverged = false;
+      lossy->refused_keys.clear();
+      continue;
+    }
+    if (lossy != nullptr) {
+      KEEL_RETURN_IF_ERROR(replay(rest.size()));
       return false;
     }
     return UnusableLog(*source,
@@ -211,7 +222,7 @@ absl::StatusOr<bool> ReplayAndCompare(const storage::LogRun& log, const FormerCl
                                     "the two parted. If that member had the alarm CORRUPT, move ",
                                     source->dir, "/", kHashFileName, " away"));
   }
-  KEEL_RETURN_IF_ERROR(ReplayEntries(rest, store));
+  KEEL_RETURN_IF_ERROR(replay(rest.size()));
   return !checks.empty();
 }
 
@@ -260,10 +271,9 @@ absl::Status ReplayCluster(const RestoreOptions& options, const FormerCluster& l
   }
   // All sides of a cluster share the state with which it has begun, in which no member has started yet.
   const bool is_origin = std::ranges::all_of(store->members(), [](const auto& each) { return each.name.empty(); });
-  // A state that has lost something may lead to another hash.
   const bool has_loss = options.loss != nullptr && !options.loss->is_none();
-  KEEL_ASSIGN_OR_RETURN(const bool is_compared, ReplayAndCompare(best, logs, options.keys, has_loss, store));
-  restored->may_have_diverged = has_loss && !best.entries.empty() && !is_compared;
+  KEEL_ASSIGN_OR_RETURN(const bool is_compared,
+                        ReplayAndCompare(best, logs, options.keys, has_loss ? restored : nullptr, store));
   if (restored->log_warning.empty()) {
     KEEL_ASSIGN_OR_RETURN(restored->log_warning,
                           WhyTailMayBeReplaced(options, logs, best, store->membership().voters.size()));

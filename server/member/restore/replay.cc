@@ -39,6 +39,16 @@ bool IsCompaction(const raft::Entry& entry) {
          (command.has_compaction() || IsRollback(command) || command.namespace_change().has_compaction());
 }
 
+void AddWrittenKeys(const etcdserverpb::TxnRequest& txn, std::set<std::string>* keys) {
+  for (const auto* const branch : {&txn.success(), &txn.failure()}) {
+    for (const etcdserverpb::RequestOp& op : *branch) {
+      if (op.has_request_put()) keys->insert(op.request_put().key());
+      if (op.has_request_delete_range()) keys->insert(op.request_delete_range().key());
+      if (op.has_request_txn()) AddWrittenKeys(op.request_txn(), keys);
+    }
+  }
+}
+
 // Applies entries to a state as a member does, but without answers, watches or lease expiry.
 class Replayer {
  public:
@@ -72,7 +82,26 @@ class Replayer {
     return FinishCompactions();
   }
 
+  absl::Status RunNotingRefusals(std::span<const raft::Entry> entries, std::set<std::string>* keys) {
+    for (const raft::Entry& entry : entries) {
+      KEEL_ASSIGN_OR_RETURN(const Trial trial, Try(entry));
+      if (trial.is_refused) {
+        if (trial.command.has_put()) keys->insert(trial.command.put().key());
+        if (trial.command.has_delete_range()) keys->insert(trial.command.delete_range().key());
+        AddWrittenKeys(trial.command.txn(), keys);
+      }
+      KEEL_RETURN_IF_ERROR(applier_->Apply(std::span(&entry, 1)));
+    }
+    return FinishCompactions();
+  }
+
  private:
+  struct Trial {
+    command::Command command;
+    int64_t revision = 0;  // It is zero if the entry is no command.
+    bool is_refused = false;
+  };
+
   uint64_t applied() const { return store_.applied().index; }
 
   // Otherwise the state would keep all the history that the cluster compacted.
@@ -132,7 +161,8 @@ class Replayer {
     for (size_t i = 0; i < entries.size(); ++i) {
       const bool copies = CopiesRevisions(entries[i]);
       if (store_.current_revision().value() == plan_.last_revision || IsCompaction(entries[i]) || copies) {
-        KEEL_ASSIGN_OR_RETURN(has_ended_, WouldGoTooFar(entries[i]));
+        KEEL_ASSIGN_OR_RETURN(const Trial trial, Try(entries[i]));
+        has_ended_ = trial.revision > plan_.last_revision.value_or(INT64_MAX);
         if (has_ended_ && copies) {
           KEEL_ASSIGN_OR_RETURN(const raft::Entry cut, CutAfterRevision(entries[i], plan_.last_revision.value_or(0)));
           return applier_->Apply(std::span(&cut, 1));
@@ -144,10 +174,10 @@ class Replayer {
     return absl::OkStatus();
   }
 
-  // Tests whether the entry passes the last revision, by executing it in a batch that is never committed.
-  absl::StatusOr<bool> WouldGoTooFar(const raft::Entry& entry) {
-    command::Command command;
-    if (entry.type != raft::EntryType::kCommand || !ParseCommand(entry.payload.view(), &command)) return false;
+  // Executes the entry in a batch that is never committed.
+  absl::StatusOr<Trial> Try(const raft::Entry& entry) {
+    Trial trial;
+    if (entry.type != raft::EntryType::kCommand || !ParseCommand(entry.payload.view(), &trial.command)) return trial;
     CommandExecutor executor({.families = &AllFamilies()}, &store_);
     storage::ApplyBatch batch = store_.BeginBatch();
     const storage::AppliedPosition position{.index = entry.id.index.value(), .term = entry.id.term.value()};
@@ -155,8 +185,10 @@ class Replayer {
     ApplyResult result;
     ApplyEffects effects;
     KEEL_RETURN_IF_ERROR(
-        executor.Execute(command, position, CommandExecutor::Response::kUnread, &batch, &result, &effects));
-    return batch.revision().value() > plan_.last_revision.value_or(INT64_MAX);
+        executor.Execute(trial.command, position, CommandExecutor::Response::kUnread, &batch, &result, &effects));
+    trial.revision = batch.revision().value();
+    trial.is_refused = !result.status.ok();
+    return trial;
   }
 
   absl::Status ReportChanges(storage::Revision first) {
@@ -246,8 +278,12 @@ absl::StatusOr<std::optional<Replayed>> ReplayOnward(const archive::Plan& plan, 
   return Replayer(plan, options, store).Run(own);
 }
 
-absl::Status ReplayEntries(std::span<const raft::Entry> entries, storage::StateStore* store) {
-  return Replayer({}, {.archive_dir = std::string()}, store).Run(entries);
+absl::Status ReplayEntries(std::span<const raft::Entry> entries, storage::StateStore* store,
+                           std::set<std::string>* refused_keys) {
+  const archive::Plan plan;
+  const ReplayOptions options{.archive_dir = std::string()};
+  Replayer replayer(plan, options, store);
+  return refused_keys == nullptr ? replayer.Run(entries) : replayer.RunNotingRefusals(entries, refused_keys);
 }
 
 }  // namespace keel::server

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -38,7 +39,9 @@ absl::StatusOr<Replayed> ReplayArchive(const archive::Plan& plan, const ReplayOp
 absl::StatusOr<std::optional<Replayed>> ReplayOnward(const archive::Plan& plan, const ReplayOptions& options,
                                                      storage::StateStore* store);
 
-// Applies `entries`, which follow the store's position, in the same way.
-absl::Status ReplayEntries(std::span<const raft::Entry> entries, storage::StateStore* store);
+// Applies `entries`, which follow the store's position, in the same way. Unless `refused_keys` is null, it
+// gets the keys of the writes that fail with an error, which makes the replay slower.
+absl::Status ReplayEntries(std::span<const raft::Entry> entries, storage::StateStore* store,
+                           std::set<std::string>* refused_keys = nullptr);
 
 }  // namespace keel::server

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -70,6 +71,7 @@ struct Restored {
   // The other fields are about a damaged state.
   storage::SalvageLoss loss = {};
   bool may_have_diverged = false;  // No hash proves that the log's entries have had the same outcome as before.
+  std::set<std::string> refused_keys = {};  // Those entries have failed to write these, perhaps only this time.
   bool lacks_root_password = false;
   bool has_users_without_auth = false;
   int64_t mended_keys = 0;  // Of the layers' own records.

@@ -133,6 +133,42 @@ class DamagedStateTest(OutageCase):
         self.assertIn("replayed the log", salvage(a, "--skip-damaged"))
         self.assertEqual(self.wrong_keys(*self.launch(a)), [])
 
+    def test_the_refusal_names_the_keys_that_a_lost_lease_costs(self):
+        (a,) = self.fill(1)
+        a.stop()  # RocksDB now merges the tables of meta, so it will leave the next two apart.
+        self.launch(a)
+        self.wait(lambda: count_tables(a) == 2)
+        lease = int.from_bytes(b"mylease!", "big")
+        a.call("lease/grant", ID=str(lease), TTL=3000)
+        a.call("kv/put", key=b64("flushed"), lease=str(lease))
+        a.do("snapshot", "save", "first")  # That flushes the state.
+        self.put(a)
+        a.do("snapshot", "save", "second")
+        a.call("kv/put", key=b64("k1"), lease=str(lease))
+        kill(a)
+        spoil(a, b"mylease!")
+        self.assertRegex(salvage(a), r"among the affected keys are flushed, k1\b.* --skip-damaged")
+        self.assertRegex(salvage(a, "--skip-damaged"), "(?s)another outcome.*missing: flushed\nrefused write: k1\n")
+
+    def test_a_lost_last_table_does_not_make_a_source_seem_ahead(self):
+        (a,) = self.fill(1)
+        self.crash(a)
+        shutil.copytree(a.name, "copy")
+        for table in pathlib.Path("copy").glob("state/gen-*/*.sst"):
+            os.truncate(table, 100)
+        spoil_value(a, "k4")
+        self.assertIn("restored 10 keys", salvage(a, "--skip-damaged", "--fill-from=copy"))
+
+    def test_a_damaged_end_of_a_table_is_repaired_like_other_damage(self):
+        a, _, _ = self.fill(3)
+        a.stop()
+        table = tables_of(a)[-1]
+        content = bytearray(table.read_bytes())
+        content[content.rindex(b"\0\0\0\0\1\0\0\0\0", 0, content.rindex(b"fullfilter")) + 7] = 0xFF
+        table.write_bytes(content)
+        self.launch(a)
+        self.assertEqual(self.wrong_keys(a), ["kept"])
+
     def test_the_keys_outlast_all_of_meta(self):
         (a,) = self.fill(1)
         self.crash(a)

@@ -17,7 +17,7 @@ void ReportSalvage(Context& context, const server::Restored& restored) {
   }
   for (const std::string& sentence : server::DescribeLoss(loss)) context.err << "Warning: " << sentence << "\n";
   if (restored.may_have_diverged) {
-    context.err << "Warning: conditional writes in the log may have had another outcome than before, also on other "
+    context.err << "Warning: writes in the log may have had another outcome than before, also on other "
                    "keys. The folder state alone has all readable writes up to revision "
                 << loss.last_revision.value() << ", and none of the log\n";
   }
@@ -32,6 +32,7 @@ void ReportSalvage(Context& context, const server::Restored& restored) {
   for (const std::string& key : loss.missing_keys) context.err << "missing: " << Printable(key) << "\n";
   for (const std::string& key : loss.older_keys) context.err << "older value: " << Printable(key) << "\n";
   for (const std::string& key : loss.revived_keys) context.err << "perhaps deleted: " << Printable(key) << "\n";
+  for (const std::string& key : restored.refused_keys) context.err << "refused write: " << Printable(key) << "\n";
 }
 
 }  // namespace
