@@ -9,7 +9,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/s3/objects.h"
 #include "storage/snapshot/snapshot_stream.h"
 #include "storage/state/file_check.h"
@@ -76,13 +75,13 @@ absl::Status BaseWriter::CheckRoom(const std::string& dir, uint64_t bytes, uint6
       absl::StrCat("a base snapshot takes ", bytes, " bytes, and ", dir, " can take only ", room));
 }
 
-absl::StatusOr<FileHeader> BaseWriter::Write(const Base& base) const {
+absl::StatusOr<FileHeader> BaseWriter::Write(const Base& base) {
   const std::string dir = options_.command.empty() ? options_.dir : options_.spool_dir();
   KEEL_RETURN_IF_ERROR(storage::CreateDirs(dir));
   KEEL_ASSIGN_OR_RETURN(const auto reader, storage::SnapshotReader::Open(base.checkpoint_dir, storage::CheckStateFile));
+  const std::string& owner = owner_.Claim(options_.disk, dir);  // That may free the room.
   KEEL_RETURN_IF_ERROR(CheckRoom(dir, reader->total_bytes(), base.disk_room));
-  KEEL_ASSIGN_OR_RETURN(const auto file,
-                        PartialFile::Create(options_.disk, dir, absl::StrCat(IdText(options_.directory_id), "-base")));
+  KEEL_ASSIGN_OR_RETURN(const auto file, PartialFile::Create(options_.disk, dir, owner));
   KEEL_ASSIGN_OR_RETURN(const BodyEncoder encoder, BodyEncoder::Create(base.header, options_.recipients));
   KEEL_RETURN_IF_ERROR(file->Append(EncodeHeader(encoder.header())));
   const auto append = [&file](std::string_view chunk) { return file->Append(chunk); };

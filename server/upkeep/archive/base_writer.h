@@ -8,6 +8,7 @@
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
 #include "server/upkeep/archive/body_codec.h"
+#include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/format.h"
 #include "server/upkeep/archive/options.h"
 #include "server/upkeep/archive/retention.h"
@@ -49,7 +50,7 @@ class BaseWriter {
  private:
   absl::StatusOr<Pruned> Prune(const RetentionRule& rule);
   absl::Status CheckRoom(const std::string& dir, uint64_t bytes, uint64_t disk_room) const;
-  absl::StatusOr<FileHeader> Write(const Base& base) const;
+  absl::StatusOr<FileHeader> Write(const Base& base);
   absl::StatusOr<FileHeader> Upload(const Base& base) const;
   // Passes the body to `sink`, and returns the finished header.
   absl::StatusOr<FileHeader> Encode(storage::SnapshotReader* reader, BodyEncoder encoder, ChunkSink sink) const;
@@ -58,6 +59,7 @@ class BaseWriter {
   std::atomic<bool> cancelled_ = false;
   const Location archive_{options_.dir, {.cancelled = &cancelled_}};
   bool has_pruned_ = false;  // The last attempt has succeeded. Only Poll() uses this.
+  PartialOwner owner_{IdText(options_.directory_id) + "-base"};
 
   absl::Mutex mu_;
   std::optional<Job> job_ ABSL_GUARDED_BY(mu_);

@@ -12,6 +12,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "base/crc32c.h"
+#include "base/random.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/body_codec.h"
 #include "server/upkeep/archive/spool_encryption.h"
@@ -181,6 +182,22 @@ absl::Status PartialFile::Publish(const std::string& name) {
   KEEL_RETURN_IF_ERROR(disk_.Rename(path_, absl::StrCat(dir_, "/", name)));
   published_ = true;
   return disk_.SyncDir(dir_);
+}
+
+PartialOwner::PartialOwner(const std::string& job)
+    : job_(job), name_(absl::StrCat(job, ".", IdText(Random::EntropySeed()))) {}
+
+const std::string& PartialOwner::Claim(storage::Disk* disk, const std::string& dir) {
+  if (has_cleaned_) return name_;
+  const absl::StatusOr<std::vector<std::string>> names = disk->List(dir);
+  has_cleaned_ = names.ok();
+  if (!names.ok()) return name_;
+  const std::string prefix = absl::StrCat(".", job_, ".");
+  for (const std::string& name : *names) {
+    if (name.starts_with(prefix) && name.ends_with(".partial"))
+      disk->Remove(absl::StrCat(dir, "/", name)).IgnoreError();
+  }
+  return name_;
 }
 
 }  // namespace keel::server::archive

@@ -62,4 +62,20 @@ class PartialFile {
   bool published_ = false;
 };
 
+// The owner of one job's temporary files in an archive. A copy of the data directory has the same id, and may write
+// there at the same time, so the name also has a random part. Owned by one thread.
+class PartialOwner {
+ public:
+  explicit PartialOwner(const std::string& job);
+
+  // Returns the name for PartialFile::Create(). The first call that can list `dir` removes what the job has left there
+  // in other processes. If one of those still runs, it writes that file again.
+  const std::string& Claim(storage::Disk* disk, const std::string& dir);
+
+ private:
+  const std::string job_;
+  const std::string name_;
+  bool has_cleaned_ = false;
+};
+
 }  // namespace keel::server::archive

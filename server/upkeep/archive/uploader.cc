@@ -111,7 +111,7 @@ absl::Status Uploader::MoveToDirectory(const std::string& name) {
     return options_.disk->SyncDir(options_.dir);
   }
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<PartialFile> copy,
-                        PartialFile::Create(options_.disk, options_.dir, IdText(options_.directory_id)));
+                        PartialFile::Create(options_.disk, options_.dir, owner_.Claim(options_.disk, options_.dir)));
   KEEL_RETURN_IF_ERROR(ReadChunks(path, 0, [&copy](std::string_view chunk) { return copy->Append(chunk); }));
   return copy->Publish(name);
 }

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/synchronization/mutex.h"
+#include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/format.h"
 #include "server/upkeep/archive/location.h"
 #include "server/upkeep/archive/options.h"
@@ -64,6 +65,7 @@ class Uploader {
   std::atomic<bool> lost_ = false;
   std::atomic<bool> is_in_doubt_ = false;
   std::string last_stored_;  // The path in the archive's directory. Only Poll() uses it.
+  PartialOwner owner_{IdText(options_.directory_id)};
 
   mutable absl::Mutex mu_;
   std::deque<File> files_ ABSL_GUARDED_BY(mu_);  // By sequence number.

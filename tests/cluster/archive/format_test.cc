@@ -10,6 +10,7 @@
 #include "server/upkeep/archive/timeline.h"
 #include "tests/cluster/archive/rig.h"
 #include "tests/support/seed.h"
+#include "tests/support/temp_dir.h"
 
 namespace keel::server::archive {
 namespace {
@@ -109,6 +110,24 @@ TEST(ArchiveFormatTest, AJournalCountsUpToItsFirstBrokenBlock) {
   const std::string journal = EncodeJournalBlock(first) + EncodeJournalBlock(std::vector{MomentAt(9, 2)});
   EXPECT_EQ(DecodeJournal(journal).size(), 3u);
   EXPECT_TRUE(DecodeJournal(std::string_view(journal).substr(0, journal.size() - 1)) == first);
+}
+
+TEST(PartialFileTest, ACopyOfTheDirectoryDoesNotShareATemporaryFile) {
+  const TempDir dir;
+  storage::Disk& disk = storage::Disk::Real();
+  for (const char* const name : {"/.d1.partial", "/.d1.old.partial", "/.d1-base.old.partial"})
+    std::ofstream(dir.path() + name) << "left";
+  PartialOwner original("d1");
+  PartialOwner copy("d1");
+  copy.Claim(&disk, dir.path());
+  const auto first = PartialFile::Create(&disk, dir.path(), original.Claim(&disk, dir.path())).value();
+  const auto second = PartialFile::Create(&disk, dir.path(), copy.Claim(&disk, dir.path())).value();
+  ASSERT_EQ(first->Append("whole"), absl::OkStatus());
+  ASSERT_EQ(second->Append("ha"), absl::OkStatus());
+  ASSERT_EQ(first->Publish("a"), absl::OkStatus());
+  EXPECT_EQ(ReadFileBytes(dir.path() + "/a").value(), "whole");
+  ASSERT_EQ(second->Publish("b"), absl::OkStatus());
+  EXPECT_THAT(*disk.List(dir.path()), testing::UnorderedElementsAre("a", "b", ".d1-base.old.partial"));
 }
 
 TEST(TimelineTest, MergedStampsAreNeverEarlierThanTheirEntries) {
