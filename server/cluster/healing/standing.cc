@@ -182,8 +182,11 @@ std::string TroubleOf(const Standing& member) {
   if (member.is_set_back() || member.is_outdated())
     return "the data directory of " + member.name() + " is an older copy";
   std::vector<std::string> parts;
-  if (member.is_superseded())
+  if (member.has_later_copy()) {
+    parts.push_back("a copy of its data directory has gone on in the place of " + member.name());
+  } else if (member.is_superseded()) {
     parts.push_back("a recovery, a restore or a removal has left " + member.name() + " behind");
+  }
   for (const auto& [part, condition] : {std::pair("state", member.state()), std::pair("log", member.log())}) {
     if (condition == Standing::SOUND) continue;
     parts.push_back(absl::StrCat("the ", part, " of ", member.name(),

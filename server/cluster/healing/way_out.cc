@@ -261,6 +261,10 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
                         ? " with `keelctl restore --history`, because another cluster has written there too. "
                         : ". ",
                     LossAfter(archivist.archived_index(), fellows, absent));
+    if (best != nullptr && best->is_set_back()) {
+      absl::StrAppend(&way->advice, ". If other copies have served from an earlier entry than ", best->last_index(),
+                      ", it also loses the writes that only these members hold, which a drill lets you read");
+    }
     absl::StrAppend(&way->advice,
                     ". First copy any archive/*.piece of the data directories into the archive; if they are encrypted, "
                     "only those of the member whose key the restore has");

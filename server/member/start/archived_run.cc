@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "server/member/bootstrap.h"
+#include "server/member/start/later_copy.h"
 #include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/catalog.h"
 #include "server/upkeep/archive/contest.h"
@@ -192,11 +193,17 @@ void ArchivedRun::Compare(const joining::Record& record, int64_t revision, Situa
   const auto find = [place, id = own.directory_id(), revision, served = absl::FromUnixMicros(record.started_at())] {
     return FindSuccessor(place, id, revision, served);
   };
-  const uint64_t reached = look("successor", find);
+  uint64_t reached = look("successor", find);
+  if (reached == 0) {
+    const LastRun run{.held = held, .last_term = own.last_term(), .alive = started};
+    reached = look("copy", [place, run] { return FindLaterCopy(place, run, absl::Now()); });
+    own.set_has_later_copy(reached != 0);
+  }
   if (reached == 0) return;
   own.set_is_superseded(true);
   situation->damage = absl::StrCat(
-      place, " has a recovery or a restore from after this member's last run, up to revision ", reached, kIfRehearsal);
+      place, own.has_later_copy() ? " has writes of a copy of this directory" : " has a recovery or a restore",
+      " from after this member's last run, up to revision ", reached, kIfRehearsal);
 }
 
 }  // namespace keel::server

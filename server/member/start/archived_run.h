@@ -2,8 +2,8 @@
 
 // An archive can show that a data directory is an older copy, as the note of its volumes does: it then has entries that
 // this very directory has applied after the last start that it remembers. Unlike the note, the archive outlasts the
-// rollback of a whole machine. It also shows that a recovery or a restore has gone on without the member, and that the
-// cluster of an empty member has existed before.
+// rollback of a whole machine. It also shows that a recovery, a restore or a copy has gone on without the member, and
+// that the cluster of an empty member has existed before.
 
 #include <chrono>
 #include <cstdint>

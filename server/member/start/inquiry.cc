@@ -81,7 +81,9 @@ void Inquiry::Describe(const joining::Record& record, joining::Standing* own) co
 
 void Inquiry::DescribeArchive(joining::Standing* own) const {
   absl::MutexLock lock(&mu_);
-  const ArchiveReach reach = archive_reach_.value_or(ArchiveReach());
+  ArchiveReach reach = archive_reach_.value_or(ArchiveReach());
+  // The copy's files have the name of this directory, and their entries cannot be compared with its own by index.
+  if (own->has_later_copy() && !reach.is_contested) reach = {.has_later_history = true};
   own->set_archived_index(reach.index);
   own->set_archived_term(reach.term);
   own->set_archive_has_later_history(reach.has_later_history);

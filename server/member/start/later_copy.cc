@@ -1,0 +1,71 @@
+#include "server/member/start/later_copy.h"
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+#include "absl/strings/str_cat.h"
+#include "server/upkeep/archive/file_facts.h"
+
+namespace keel::server {
+namespace {
+
+using NamesBySequence = std::map<uint64_t, std::vector<archive::FileName>>;
+
+// Returns the names at each sequence number where the directory cannot have written all of them itself.
+NamesBySequence ListUnknownFiles(const archive::Location& place, const archive::FileName& held) {
+  const std::string begin =
+      absl::StrCat(archive::IdText(held.cluster_id), "-", archive::IdText(held.directory_id), "-");
+  NamesBySequence names;
+  for (const std::string& text : place.List(begin).value_or(std::vector<std::string>())) {
+    const std::optional<archive::FileName> name = archive::FileName::Parse(text);
+    if (name.has_value() && text.starts_with(begin)) names[name->sequence].push_back(*name);
+  }
+  std::erase_if(names, [&held](const auto& each) {
+    return each.first <= held.sequence && each.second.size() == 1 && each.second.front().last_index <= held.last_index;
+  });
+  return names;
+}
+
+std::optional<archive::ArchiveFile> ReadLatest(const archive::Location& place,
+                                               const std::vector<archive::FileName>& names) {
+  std::optional<archive::ArchiveFile> latest;
+  for (const archive::FileName& name : names) {
+    archive::ArchiveFile file{.name = name};
+    if (!CheckFile(place, archive::Checked::kHeader, &file).ok() || !file.is_usable()) continue;
+    if (!latest.has_value() || EndTime(&file) > EndTime(&*latest)) latest = file;
+  }
+  return latest;
+}
+
+}  // namespace
+
+int64_t FindLaterCopy(const archive::Location& place, const LastRun& run, absl::Time now) {
+  NamesBySequence names = ListUnknownFiles(place, run.held);
+  if (names.empty()) return 0;
+  // Files before a break in the numbers are of an earlier copy, after which this directory has served again.
+  auto begin = std::prev(names.end());
+  while (begin != names.begin() && std::prev(begin)->first + 1 == begin->first) --begin;
+  const bool is_twin = begin->first <= run.held.sequence;
+  const std::optional<archive::ArchiveFile> first = ReadLatest(place, begin->second);
+  if (!first.has_value() || EndTime(&*first) <= run.alive) return 0;
+  // Only a piece shows that its writer has had a quorum.
+  names.erase(names.begin(), begin);
+  for (auto& [sequence, files] : names)
+    std::erase_if(files, [](const archive::FileName& name) { return name.kind == archive::FileKind::kBase; });
+  for (; !names.empty(); names.erase(std::prev(names.end()))) {
+    const std::optional<archive::ArchiveFile> last = ReadLatest(place, names.rbegin()->second);
+    // Where the copy has written a base, the piece with that number is this directory's own.
+    if (!last.has_value() || EndTime(&*last) <= run.alive) continue;
+    const bool has_served = ServedTime(&*last) > run.alive && EndTime(&*last) <= now + archive::kClockSkewMax;
+    const bool has_written = EndRevision(&*last) > first->header.first.position.revision;
+    // A directory that was copied while it ran may lack only the note of its own last files.
+    const bool is_other = is_twin || EndTerm(&*last) > run.last_term;
+    return has_served && has_written && is_other ? EndRevision(&*last) : 0;
+  }
+  return 0;
+}
+
+}  // namespace keel::server

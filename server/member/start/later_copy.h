@@ -1,0 +1,23 @@
+#pragma once
+
+// A copy of a data directory writes into the archive under the same id. If it has served in the place of its original,
+// the original lacks its writes, even with a longer log or with higher sequence numbers.
+
+#include <cstdint>
+#include "absl/time/time.h"
+#include "server/upkeep/archive/format.h"
+#include "server/upkeep/archive/location.h"
+
+namespace keel::server {
+
+struct LastRun {
+  archive::FileName held;  // It has the directory's last sequence number, and the last entry of its log.
+  uint64_t last_term = 0;
+  absl::Time alive;  // The directory was in use at least until then.
+};
+
+// Returns the last revision of a copy that has begun after `run`, and has taken writes. Returns zero if there is none.
+// A file that cannot be read, or that ends after `now`, is no evidence. It reads only a few headers.
+int64_t FindLaterCopy(const archive::Location& place, const LastRun& run, absl::Time now);
+
+}  // namespace keel::server
