@@ -127,6 +127,68 @@ class TwoSidesTest(OutageCase):
         original.stop()
         self.assertCountEqual(self.restore_each_side("kept", "other side"), [["kept"], ["other side"]])
 
+    def test_an_original_waits_if_its_copy_has_taken_over(self):
+        # The original has the higher sequence numbers in the first case, and the longer log in the second one.
+        for idle_pieces, own_writes in (8, 0), (0, 40), (1, 2):
+            archive = f"archive{idle_pieces}"
+            original, clone = (self.static(1, f"--archive-dir={archive}", "--archive-interval=200ms")[0] for _ in range(2))
+            self.put(*self.launch(original), "early")
+            self.wait(lambda original=original: "wrote a base" in original.log() and original.metric("keel_archive_lag_seconds") == 0)
+            original.pause()
+            shutil.copytree(original.name, clone.name)
+            pieces = len(glob.glob(f"{archive}/*.piece")) + idle_pieces
+            original.resume()
+            self.wait(lambda archive=archive, pieces=pieces: len(glob.glob(f"{archive}/*.piece")) >= pieces)
+            original.stop()
+            original.set("--archive-dir=")
+            self.launch(original)
+            for _ in range(own_writes):
+                self.put(original)
+            original.stop()
+            original.set(f"--archive-dir={archive}")
+            clone.set("--archive-interval=1h")
+            self.launch(clone)
+            for _ in range(10):
+                self.put(clone, "other side")
+            clone.stop()
+            original.launch()
+            self.says(original, "if that was a rehearsal, start once without --archive-dir")
+            self.advice("restore the --archive-dir.* loses the writes which those lack", original)
+            original.stop()
+            original.set("--archive-dir=")
+            self.launch(original)[0].stop()
+            original.set(f"--archive-dir={archive}")
+            self.assertEqual(self.has(*self.launch(original)), own_writes > 0)
+
+    def test_the_advice_names_the_writes_that_an_original_has_not_archived(self):
+        original, clone = (self.static(1, "--archive-dir=archive", "--archive-interval=1h")[0] for _ in range(2))
+        self.launch(original)
+        self.wait(lambda: "wrote a base" in original.log())
+        original.stop()
+        shutil.copytree(original.name, clone.name)
+        original.set("--archive-dir=")
+        self.put(*self.launch(original))
+        original.stop()
+        self.launch(clone)
+        for _ in range(10):
+            self.put(clone, "other side")
+        clone.stop()
+        original.set("--archive-dir=archive")
+        original.launch()
+        self.advice("restore the --archive-dir.* also loses the writes that only these members hold", original)
+
+    def test_a_restore_ends_the_contest(self):
+        originals, clones = self.serve_beside_copies("--archive-dir=archive", "--archive-interval=200ms")
+        self.put(clones[0], "more")
+        self.wait(lambda: "two sides" in run(KEELCTL, "archive", "status", "archive").text)
+        for member in *originals, *clones:
+            member.stop()
+        history = re.findall(r"--history (\w{16})", run(KEELCTL, "restore", "--from=archive", "--data-dir=refused").text)[0]
+        (member,) = self.static(1, "--archive-dir=archive")
+        must(KEELCTL, "restore", "--from=archive", f"--history={history}", *restore_flags(member))
+        self.launch(member)
+        self.wait(lambda: run(KEELCTL, "archive", "status", "archive").returncode == 0)
+
     def prune_with_a_base_of_the_copy(self, clone):
         for _ in range(10):
             self.put(clone, "other side")
@@ -153,7 +215,9 @@ class TwoSidesTest(OutageCase):
             self.put(original)
         kill(original)
         self.prune_with_a_base_of_the_copy(clone)
-        original.set("--archive-base-interval=1s")
+        original.set("--archive-dir=")
+        self.launch(original)[0].stop()
+        original.set("--archive-dir=archive", "--archive-base-interval=1s")
         self.launch(original)
         self.wait(lambda: original.log().count("wrote a base") > 1)
         self.put(original)

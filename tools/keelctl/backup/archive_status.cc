@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "server/upkeep/archive/file_facts.h"
 #include "tools/keelctl/json_line.h"
 #include "tools/keelctl/text.h"
 
@@ -76,6 +77,23 @@ nlohmann::ordered_json MomentJson(const std::optional<archive::Moment>& moment) 
 bool IsRival(const archive::History& history, const archive::Catalog& catalog) {
   return std::ranges::any_of(
       catalog.histories, [&history](const auto& each) { return std::ranges::count(each.rival_ids, history.id) > 0; });
+}
+
+// A cluster that has begun after all sides have ended was restored from one of them, or has replaced them.
+bool HasOpenContest(const archive::Catalog& catalog) {
+  absl::Time ended = absl::InfinitePast();
+  absl::Time began = absl::InfinitePast();
+  for (const archive::History& history : catalog.histories) {
+    const archive::FileList files = UsableFilesOf(history);
+    if (files.empty()) continue;
+    const auto [first, last] = std::ranges::minmax(files, {}, archive::EndTime);
+    if (history.is_contested() || IsRival(history, catalog)) {
+      ended = std::max(ended, EndTime(last));
+    } else if (!history.is_abandoned) {
+      began = std::max(began, EndTime(first));
+    }
+  }
+  return ended > began;
 }
 
 std::string RemarkOn(const archive::History& history, const archive::Catalog& catalog) {
@@ -169,8 +187,7 @@ std::string ArchiveProblems(const archive::Catalog& catalog) {
     unusable += static_cast<int64_t>(summary.unusable.size());
   }
   std::vector<std::string> problems;
-  if (std::ranges::any_of(catalog.histories, &archive::History::is_contested))
-    problems.emplace_back("two sides that have written at the same time");
+  if (HasOpenContest(catalog)) problems.emplace_back("two sides that have written at the same time");
   if (gaps > 0) problems.push_back(CountOf(gaps, "gap"));
   if (unusable > 0) problems.push_back(absl::StrCat(CountOf(unusable, "file"), " that cannot be used"));
   return absl::StrJoin(problems, " and ");

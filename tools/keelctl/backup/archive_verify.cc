@@ -72,10 +72,11 @@ absl::StatusOr<Verified> RestoreAndCompare(VerifyOptions options, const StatusRe
   KEEL_ASSIGN_OR_RETURN(const uint32_t ours,
                         HashOfRestored(options.restore.member.data_dir, storage::Revision(theirs.compact_revision)));
   if (ours == theirs.hash) return Verified{restored, ours, theirs.header.revision};
-  return absl::DataLossError(absl::StrCat("the archive differs from the cluster at revision ", restored.member.revision,
-                                          ": its hash is ", ours, ", and the cluster's is ", theirs.hash,
-                                          "; it may be that of an earlier cluster with this id. Save a snapshot now, "
-                                          "and check `archive status` and `endpoint hashkv --cluster`"));
+  return absl::DataLossError(
+      absl::StrCat("the archive differs from the cluster at revision ", restored.member.revision, ": its hash is ",
+                   ours, ", and the cluster's is ", theirs.hash,
+                   "; it may be that of an earlier cluster with this id, or of another side. Save a snapshot now, "
+                   "check `endpoint hashkv --cluster`, and try each --history of `archive status`"));
 }
 
 }  // namespace
