@@ -62,8 +62,13 @@ void Repairer::Start(const Member* member, Store* store, PeerNetwork* peers) {
 
 void Repairer::Stop() {
   job_.Stop();
-  if (peers_ != nullptr) RecordPeers();
+  if (peers_ == nullptr) return;
+  RecordPeers();
   peers_ = nullptr;
+  // The damage may have been found since the job's last step.
+  if (has_noted_damage_ || is_forgotten_ || lacks_state_ || data_.damage.keeps_damaged_state) return;
+  if (const absl::Status noted = NoteDamage(); !noted.ok())
+    KEEL_LOG_ERROR("cannot note the damage of the state; run `keelctl scrub` after the next start", {{"error", noted}});
 }
 
 void Repairer::AddMetrics() {
@@ -94,7 +99,8 @@ void Repairer::OnFailure(const absl::Status& why) {
   options_.end(absl::DataLossError(absl::StrCat(why.message(), ". ", storage::kLostMemberAdvice)));
 }
 
-void Repairer::OnForgotten(const absl::Status& why) const {
+void Repairer::OnForgotten(const absl::Status& why) {
+  is_forgotten_ = true;
   if (const absl::Status noted = NoteForgotten(*data_.data_dir, *data_.join_file, std::string(why.message()));
       !noted.ok())
     KEEL_LOG_ERROR("cannot mark the data directory as outdated; do not start this member again", {{"error", noted}});

@@ -42,7 +42,7 @@ class Repairer {
   // Handles the permanent failure of a component. Damage leads to a repair, and any other error stops the member.
   void OnFailure(const absl::Status& why);
   // Stops the member and blocks later starts. Called when a peer shows that the data directory is an outdated copy.
-  void OnForgotten(const absl::Status& why) const;
+  void OnForgotten(const absl::Status& why);
   // Restarts the member, which keeps its data. Called when the leader of `term` lacks what this member knows.
   void RefuseLeaderOf(raft::Term term, const absl::Status& why) const;
   // Restarts the member, and tells that start about any damage of the state.
@@ -87,7 +87,8 @@ class Repairer {
   std::atomic<bool> awaits_repair_;  // The member started with lost data, and a leader has not repaired it yet.
   std::atomic<bool> has_diverged_{false};
   std::atomic<bool> has_failed_ = false;
-  std::atomic<bool> lacks_files_ = false;  // Two looks in a row have missed a file.
+  std::atomic<bool> is_forgotten_ = false;  // That note must not be replaced.
+  std::atomic<bool> lacks_files_ = false;   // Two looks in a row have missed a file.
   std::atomic<bool> lacks_state_ = false;
   std::atomic<bool> has_unusable_files_ = false;  // The system has refused the last look at a file.
   std::atomic<bool> has_donor_ = false;
