@@ -79,6 +79,9 @@ absl::StatusOr<std::vector<ListedTable>> DamagedState::FindTables(const std::str
     if (found == present.size() || (found == listed->size() && found > 0)) return listed;
   }
   damaged_files_.emplace_back("the manifest");
+  for (const ListedTable& table : listed.value_or(std::vector<ListedTable>())) {
+    if (!is_present(table)) damaged_files_.push_back(table.name + " (missing)");
+  }
   lacks_manifest_ = true;
   std::vector<ListedTable> tables;
   tables.reserve(present.size());

@@ -198,7 +198,12 @@ absl::StatusOr<SalvageLoss> SalvageState(const SalvageOptions& options, const st
   loss.has_position = stored.has_value();
   loss.lacks_manifest = state.lacks_only_manifest();
   loss.last_revision = state.reached();
-  for (const HistorySource& source : sources) loss.source_revisions.push_back(source.state->reached());
+  loss.revision = point.current;
+  for (const HistorySource& source : sources) {
+    loss.source_revisions.push_back(source.state->reached());
+    const std::optional<StatePoint>& own = source.state->point();
+    loss.source_positions.push_back(own.has_value() ? std::optional(own->applied) : std::nullopt);
+  }
   for (const ChangeRange& range : history.LostChanges())
     loss.revisions.emplace_back(range.from.revision, range.to.revision - (range.to.sub == 0 ? 1 : 0));
   if (!loss.revisions.empty()) ConsultIndexFile(state.index_path(), history, &merged, &loss);

@@ -45,8 +45,10 @@ struct SalvageLoss {
   bool has_suspended_auth = false;
   bool has_position = true;  // Otherwise no log can go on from the result, which is not bootstrapped.
   Revision last_revision;  // The first source has reached this one. The result may have gone back to an earlier point.
-  std::vector<Revision> source_revisions;  // Each source has reached that one.
-  uint64_t content_hash = 0;               // It tells apart results that have lost different things.
+  std::vector<Revision> source_revisions;                        // Each source has reached that one.
+  std::vector<std::optional<AppliedPosition>> source_positions;  // With damaged meta, it may be an earlier one.
+  Revision revision;                                             // That of the result.
+  uint64_t content_hash = 0;  // It tells apart results that have lost different things.
 
   bool is_of_salvage() const { return !source_revisions.empty(); }  // Otherwise nothing has filled this in.
   bool may_lack_meta() const { return has_damaged_meta || lacks_manifest; }

@@ -50,6 +50,13 @@ std::optional<WrongCurrent> FindWrongCurrent(const std::string& state_dir) {
 
 bool CanRepairCurrentFiles(const std::string& state_dir) { return FindWrongCurrent(state_dir).has_value(); }
 
+absl::StatusOr<std::optional<std::string>> GenerationAfterRepair(const std::string& state_dir) {
+  std::optional<WrongCurrent> wrong = CompareWithOnlyCandidate(state_dir, kGenerationPrefix);
+  if (!wrong.has_value()) return CurrentGeneration(state_dir);
+  wrong->right_content.pop_back();
+  return absl::StrCat(state_dir, "/", wrong->right_content);
+}
+
 absl::StatusOr<std::string> RepairCurrentFiles(const std::string& state_dir) {
   constexpr size_t kCurrentFiles = 2;
   std::vector<std::string> found;

@@ -61,13 +61,17 @@ absl::StatusOr<std::vector<storage::LogRun>> RunsAfter(uint64_t index, const std
   return storage::ReadLogRuns(storage::Disk::Real(), dir, raft::Index(index));
 }
 
-std::optional<uint64_t> EntriesAfter(const RestoreOptions& options, storage::AppliedPosition applied) {
-  if (options.with_logs.empty()) return std::nullopt;
-  const auto runs = RunsAfter(applied.index, options.with_logs.front(), options.keys);
+std::optional<uint64_t> CountEntriesAfter(uint64_t index, const std::string& member_dir, const storage::Keyring& keys) {
+  const auto runs = RunsAfter(index, member_dir, keys);
   if (!runs.ok() || runs->size() > 1) return std::nullopt;
   if (runs->empty()) return 0;
-  if (runs->front().before.value() != applied.index) return std::nullopt;
+  if (runs->front().before.value() != index) return std::nullopt;
   return runs->front().entries.size();
+}
+
+std::optional<uint64_t> EntriesAfter(const RestoreOptions& options, storage::AppliedPosition applied) {
+  if (options.with_logs.empty()) return std::nullopt;
+  return CountEntriesAfter(applied.index, options.with_logs.front(), options.keys);
 }
 
 // The options of a salvage, whose scratch directory goes with this object.
@@ -90,13 +94,23 @@ class SalvageSetup {
   storage::SalvageOptions options_;
 };
 
-std::string HowToLoseLess(const RestoreOptions& options) {
-  return absl::StrCat(
-      " A backup with --with-log loses nothing if the log reaches back to it, and `keelctl restore --with-log` needs "
-      "none if the log has never been truncated.",
-      options.fill_from.empty() ? " Otherwise add --fill-from with the directory of each other member, even a damaged "
-                                  "one, and with the newest backup."
-                                : "");
+std::string HowToLoseLess(const RestoreOptions& options, const storage::SalvageLoss& loss) {
+  std::string advice;
+  // A founding stands for the first entry.
+  if (EntriesAfter(options, {.index = 1}).value_or(0) > 0) {
+    absl::StrAppend(&advice, " The log has never been truncated, so first try `keelctl restore --with-log ",
+                    options.with_logs.front(), "`, which needs no state if the cluster has begun empty.");
+  }
+  for (size_t i = 0; i < options.fill_from.size() && !loss.has_position; ++i) {
+    const std::optional<storage::AppliedPosition>& position = loss.source_positions.at(i + 1);
+    if (!position.has_value() || !CountEntriesAfter(position->index, options.fill_from[i], options.keys)) continue;
+    absl::StrAppend(&advice, " ", options.fill_from[i], " still has its place in the log, so try to restore that one.");
+  }
+  advice += " A backup with --with-log loses nothing if the log reaches back to it.";
+  if (!options.fill_from.empty()) return advice;
+  return advice +
+         " Otherwise add --fill-from with the directory of each other member, even a damaged one, and with the newest "
+         "backup.";
 }
 
 std::string NameAffectedKeys(const storage::SalvageLoss& loss, std::set<std::string> keys) {
@@ -144,6 +158,19 @@ std::vector<std::string> DescribeLoss(const storage::SalvageLoss& loss) {
   return sentences;
 }
 
+absl::Status ForgetRewrittenKeys(const storage::StateStore& store, storage::SalvageLoss* loss) {
+  const storage::ReadView view = store.View();
+  for (std::vector<std::string>* const keys : {&loss->missing_keys, &loss->older_keys}) {
+    std::vector<std::string> affected;
+    for (std::string& key : *keys) {
+      KEEL_ASSIGN_OR_RETURN(const std::optional<storage::KeyFacts> found, view.Find(key));
+      if (!found.has_value() || found->mod.revision <= loss->revision) affected.push_back(std::move(key));
+    }
+    *keys = std::move(affected);
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckLossIsAccepted(const RestoreOptions& options, const storage::SalvageLoss& loss,
                                  const Restored& restored) {
   const std::string damage =
@@ -153,7 +180,7 @@ absl::Status CheckLossIsAccepted(const RestoreOptions& options, const storage::S
     return absl::DataLossError(
         absl::StrCat(damage, ": ", absl::StrJoin(DescribeLoss(loss), "; "),
                      restored.may_have_diverged ? "; writes in the log may have another outcome than before" : "",
-                     NameAffectedKeys(loss, restored.refused_keys), ".", HowToLoseLess(options),
+                     NameAffectedKeys(loss, restored.refused_keys), ".", HowToLoseLess(options, loss),
                      " To accept this, add --skip-damaged (docs/outage.md, \"From a damaged state\")"));
   }
   if (options.advances_revision || options.bump_revision > 0) return absl::OkStatus();
@@ -198,10 +225,10 @@ absl::Status CheckNoSourceIsAhead(const RestoreOptions& options, const storage::
                                runs->back().entries.back().id.term.value() >= store.applied().term;
     const storage::Revision revision = loss.source_revisions.at(i + 1);
     if (revision <= reached && !has_later_log) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("--fill-from ", source, " reaches further than the result, which would end at revision ",
-                     reached.value(), "; ", has_later_log ? "add it as --with-log too, or else " : "",
-                     "restore that one, and name ", options.file, " with --fill-from if it is damaged"));
+    return absl::FailedPreconditionError(absl::StrCat(
+        "--fill-from ", source, " reaches further than the result, which would end at revision ", reached.value(), "; ",
+        has_later_log ? "add it as --with-log too, and only if that is refused, " : "", "restore that one, and name ",
+        options.file, " with --fill-from if it is damaged"));
   }
   return absl::OkStatus();
 }

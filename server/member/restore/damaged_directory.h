@@ -25,6 +25,9 @@ absl::StatusOr<bool> HasCutManifest(const RestoreOptions& options, const std::st
 absl::Status CheckNoSourceIsAhead(const RestoreOptions& options, const storage::SalvageLoss& loss,
                                   const storage::StateStore& store);
 
+// Takes the keys out of the missing and the older ones that a log has written again in `store`.
+absl::Status ForgetRewrittenKeys(const storage::StateStore& store, storage::SalvageLoss* loss);
+
 // Fails unless `options` accept the loss of a salvage, and what the replay of the logs has added to it.
 absl::Status CheckLossIsAccepted(const RestoreOptions& options, const storage::SalvageLoss& loss,
                                  const Restored& restored);

@@ -18,6 +18,7 @@
 #include "storage/disk.h"
 #include "storage/encryption/inventory.h"
 #include "storage/snapshot/snapshot_stream.h"
+#include "storage/state/current_files.h"
 #include "storage/state/file_check.h"
 #include "storage/state/later_state.h"
 #include "storage/state/medium.h"
@@ -44,6 +45,7 @@ absl::StatusOr<std::unique_ptr<storage::StateStore>> OpenCopyOf(const std::strin
     if (error) return storage::ErrnoStatus(error.value(), absl::StrCat("copy ", generation, "/", file));
   }
   KEEL_RETURN_IF_ERROR(storage::ReplaceFile(storage::Disk::Real(), dir + "/CURRENT", name + "\n"));
+  KEEL_RETURN_IF_ERROR(storage::RepairCurrentFiles(dir).status());
   // Without its key a file would look damaged.
   KEEL_RETURN_IF_ERROR(storage::CheckKeys(storage::ParentOf(dir), keys));
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> later, storage::SetLaterStatesAside(dir));
@@ -109,13 +111,15 @@ std::string FindLaterState(const std::string& state_dir, uint64_t reached, const
 absl::StatusOr<MemberState> FindMemberState(const std::string& source) {
   std::error_code error;
   const fs::path real = fs::canonical(source, error);
-  const bool is_state = fs::exists(real / "CURRENT", error);
+  if (real.filename().string().starts_with(storage::kGenerationPrefix) && fs::exists(real / "IDENTITY", error))
+    return absl::InvalidArgumentError(absl::StrCat(source, " is only a part of a state; name the member's directory"));
+  const bool is_state = fs::exists(real / "CURRENT", error) || storage::CanRepairCurrentFiles(real);
   const bool is_set_aside = real.filename().string().starts_with(storage::kSetAsidePrefix);
   const std::string owner = is_state && !is_set_aside ? fs::absolute(source + "/").parent_path().parent_path() : real;
   if (storage::DataDir::IsInUse(owner))
     return absl::FailedPreconditionError(absl::StrCat("a member runs on ", source, "; stop it first"));
   const std::string state_dir = is_state ? source : PathOfMemberFile(source, "state");
-  KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> generation, storage::CurrentGeneration(state_dir));
+  KEEL_ASSIGN_OR_RETURN(const std::optional<std::string> generation, storage::GenerationAfterRepair(state_dir));
   if (!generation.has_value()) {
     return absl::InvalidArgumentError(
         absl::StrCat(source, " is a directory without a member's state; name a backup, or a stopped member's data ",
@@ -129,6 +133,7 @@ absl::StatusOr<Restored> RestoreMemberDirectory(RestoreOptions options) {
   KEEL_ASSIGN_OR_RETURN(const MemberState state, FindMemberState(source));
   const bool warns = state.is_alone && !state.is_set_aside && options.with_logs.empty();
   if (!state.is_alone) {
+    KEEL_RETURN_IF_ERROR(storage::CheckKeys(storage::ParentOf(state.dir), options.keys));
     if (const absl::Status log = FindFormerLogs({source}, options.keys).status(); !log.ok()) {
       return absl::FailedPreconditionError(
           absl::StrCat("the log of ", source, " cannot be used (", log.message(),
@@ -145,6 +150,7 @@ absl::StatusOr<Restored> RestoreMemberDirectory(RestoreOptions options) {
   options.after_replay = [&](storage::StateStore* store, Restored* restored) {
     if (!loss.is_of_salvage()) return absl::OkStatus();
     KEEL_RETURN_IF_ERROR(CheckNoSourceIsAhead(options, loss, *store));
+    KEEL_RETURN_IF_ERROR(ForgetRewrittenKeys(*store, &loss));
     KEEL_RETURN_IF_ERROR(CheckLossIsAccepted(options, loss, *restored));
     return loss.is_none() ? absl::OkStatus() : MendLossyState(loss, store, restored);
   };

@@ -140,14 +140,16 @@ class DamagedStateTest(OutageCase):
         self.wait(lambda: count_tables(a) == 2)
         lease = int.from_bytes(b"mylease!", "big")
         a.call("lease/grant", ID=str(lease), TTL=3000)
-        a.call("kv/put", key=b64("flushed"), lease=str(lease))
+        for key in "flushed", "rewritten":
+            a.call("kv/put", key=b64(key), lease=str(lease))
         a.do("snapshot", "save", "first")  # That flushes the state.
         self.put(a)
         a.do("snapshot", "save", "second")
         a.call("kv/put", key=b64("k1"), lease=str(lease))
+        self.put(a, "rewritten")
         kill(a)
         spoil(a, b"mylease!")
-        self.assertRegex(salvage(a), r"among the affected keys are flushed, k1\b.* --skip-damaged")
+        self.assertRegex(salvage(a), r"among the affected keys are flushed, k1\. .* --skip-damaged")
         self.assertRegex(salvage(a, "--skip-damaged"), "(?s)another outcome.*missing: flushed\nrefused write: k1\n")
 
     def test_a_lost_last_table_does_not_make_a_source_seem_ahead(self):
@@ -168,6 +170,38 @@ class DamagedStateTest(OutageCase):
         table.write_bytes(content)
         self.launch(a)
         self.assertEqual(self.wrong_keys(a), ["kept"])
+
+    def test_a_stop_just_after_a_scrub_keeps_its_finding(self):
+        for _ in range(5):
+            (a,) = self.fill(1)
+            spoil_value(a, "k4")
+            self.assertIn("is damaged", a.ctl("scrub").text)
+            a.stop()
+            self.assertTrue(os.path.exists(f"{a.name}/DAMAGE"))
+
+    def test_the_files_current_cost_nothing(self):
+        (a,) = self.fill(1)
+        self.crash(a)
+        for current in pathlib.Path(a.name).glob("state/**/CURRENT"):
+            content = current.read_bytes()
+            for spoil_file in current.unlink, lambda current=current: current.write_bytes(b"x"):
+                spoil_file()
+                files = files_of(a)
+                self.assertIn("restored 11 keys", salvage(a), current)
+                self.assertEqual(files_of(a), files)
+                shutil.rmtree(f"{a.name}.restored")
+            current.write_bytes(content)
+        self.assertIn("only a part of a state", restore(a, "snapshot", "restore", f"{a.name}/state/gen-1", log=""))
+
+    def test_the_refusal_names_the_ways_that_lose_less(self):
+        (a,) = self.fill(1)
+        self.crash(a)
+        spoil(a, b"point")
+        shutil.copytree(a.name, "better")
+        for table in tables_of(a)[:-1]:
+            table.unlink()
+        self.assertRegex(salvage(a, "--fill-from=better"), "The log has never been truncated.* better still has its place")
+        self.assertIn("restored 11 keys", restore(a, "restore", log=a.name))
 
     def test_the_keys_outlast_all_of_meta(self):
         (a,) = self.fill(1)
