@@ -500,6 +500,12 @@ class StartRules {
           .reason = witness->name() + " has committed entries that the voters lack, so some are older copies",
           .witness = witness->name()};
     }
+    // Voters that start together could elect a leader before they look again. An absent one may yet hold the entries.
+    if (const Standing* const archivist = fellows_.ArchivistOfLoss();
+        archivist != nullptr && own_.waits() && CanVote(own_) && IsVoter(own_) && HasState(own_) && !IsLastResort() &&
+        !IsForced()) {
+      return Decision{kWait, archivist->name() + " has archived entries that no voter which answers holds"};
+    }
     if (!(own_.is_set_back() || own_.is_superseded()) || Leader() != nullptr || fellows_.NextSetBack() == &own_)
       return std::nullopt;
     if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;

@@ -307,11 +307,24 @@ bool Fellows::MayTestify(const Standing& member) const {
   return !member.is_outside() && !member.is_set_back() && (member.founding_id() == own_.founding_id() || is_listed);
 }
 
+bool Fellows::MayExplainLoss() const {
+  return Newest([](const Standing& member) {
+           return member.has_leader() || member.owes_rollback() || HidesLog(member);
+         }) != nullptr;
+}
+
+const Standing* Fellows::ArchivistOfLoss() const {
+  const Standing* const best = Newest(CanVote);
+  if (best == nullptr || MayExplainLoss()) return nullptr;
+  return Newest([best, held = LastValidIndex(*best)](const Standing& member) {
+    return member.is_set_back() && member.founding_id() == best->founding_id() && member.forgotten_index() > held &&
+           best->rollback_index() <= member.last_index() && (member.archived_index() > held || member.awaits_archive());
+  });
+}
+
 const Standing* Fellows::WitnessOfLoss() const {
-  const auto explains_it = [](const Standing& member) {
-    return member.has_leader() || member.owes_rollback() || HidesLog(member);
-  };
-  if (!CanElect(CanVote) || Newest(explains_it) != nullptr) return nullptr;
+  if (!CanElect(CanVote) || MayExplainLoss()) return nullptr;
+  if (const Standing* const archivist = ArchivistOfLoss(); archivist != nullptr) return archivist;
   const Standing* const best = Newest([this](const Standing& member) { return WouldElect(member, CanVote); });
   return Newest([&](const Standing& member) { return MayTestify(member) && HasCommittedBeyond(member, *best); });
 }

@@ -113,6 +113,8 @@ class Fellows {
   // Returns a member that has committed an entry which every possible leader lacks, or null. Raft rules that out, so
   // some of the voters are older copies.
   const joining::Standing* WitnessOfLoss() const;
+  // Returns an older copy whose archive may still have committed entries that no member with a vote holds, or null.
+  const joining::Standing* ArchivistOfLoss() const;
   // Returns the one set-back member that may run although there is no leader, or null. They run once nobody
   // else may hold more, the newest first, and only until there is a majority. So only the newest log can win the
   // election.
@@ -134,6 +136,7 @@ class Fellows {
   const joining::Standing* Unsettled() const;
 
  private:
+  bool MayExplainLoss() const;
   bool MayTestify(const joining::Standing& member) const;
   bool MayLeadToMore(const joining::Standing& member, const joining::Standing& best) const;
   const joining::Standing* BestVoter() const;

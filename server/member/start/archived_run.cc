@@ -20,7 +20,7 @@ namespace {
 
 // A member that gets its answer within this time does not have to refuse clients.
 constexpr std::chrono::milliseconds kQuickArchiveLook(300);
-constexpr char kIfRehearsal[] = "; if that was a rehearsal, start once without --archive-dir";
+constexpr char kIfRehearsal[] = "; if that was a rehearsal, start once without --archive-dir after it has ended";
 constexpr size_t kLaterFilesReadMax = archive::kBucketReadsMax;
 
 void ReadHeaders(const archive::Location& place, std::vector<archive::ArchiveFile>* files) {
@@ -91,7 +91,7 @@ std::map<uint64_t, archive::ArchiveFile> ReadLastFiles(const archive::Location& 
 int64_t FindSuccessor(const archive::Location& place, uint64_t directory_id, int64_t revision, absl::Time served) {
   const auto is_later = [&](const auto& last) {
     const archive::ArchiveFile* const file = &last.second;
-    return file->is_usable() && EndTime(file) > served && HasGoneOnWithout(file, directory_id, revision);
+    return file->is_usable() && EndTime(file) > served && !KnowsDirectory(file, directory_id);
   };
   if (std::ranges::none_of(ReadLastFiles(place), is_later)) return 0;
   const auto catalog = archive::ScanArchive(place, [](const archive::FileName&) { return archive::Checked::kHeader; });
@@ -168,7 +168,8 @@ void ArchivedRun::Compare(const joining::Record& record, int64_t revision, Situa
     situation->is_archived = look("empty", find) > 1;  // A member has the first entry before any founding.
   }
   if (!HasState(own)) return;
-  const archive::Spool spool(&storage::Disk::Real(), config_.data_dir + "/" + archive::kSpoolName);
+  const std::string spool_dir = config_.data_dir + "/" + archive::kSpoolName;
+  const archive::Spool spool(&storage::Disk::Real(), spool_dir);
   const archive::Progress progress = spool.ReadProgress().value_or(archive::Progress());
   const archive::FileName held{.cluster_id = own.cluster_id(),
                                .directory_id = own.directory_id(),
@@ -195,14 +196,15 @@ void ArchivedRun::Compare(const joining::Record& record, int64_t revision, Situa
   };
   uint64_t reached = look("successor", find);
   if (reached == 0) {
-    const LastRun run{.held = held, .last_term = own.last_term(), .alive = started};
+    const LastRun run{.held = held, .last_term = own.last_term(), .spool = spool_dir, .alive = started};
     reached = look("copy", [place, run] { return FindLaterCopy(place, run, absl::Now()); });
     own.set_has_later_copy(reached != 0);
   }
   if (reached == 0) return;
   own.set_is_superseded(true);
   situation->damage = absl::StrCat(
-      place, own.has_later_copy() ? " has writes of a copy of this directory" : " has a recovery or a restore",
+      place,
+      own.has_later_copy() ? " has files of a copy of this directory" : " has another cluster, a recovery or a restore",
       " from after this member's last run, up to revision ", reached, kIfRehearsal);
 }
 

@@ -14,8 +14,7 @@ namespace {
 
 using NamesBySequence = std::map<uint64_t, std::vector<archive::FileName>>;
 
-// Returns the names at each sequence number where the directory cannot have written all of them itself.
-NamesBySequence ListUnknownFiles(const archive::Location& place, const archive::FileName& held) {
+NamesBySequence ListFilesOf(const archive::Location& place, const archive::FileName& held) {
   const std::string begin =
       absl::StrCat(archive::IdText(held.cluster_id), "-", archive::IdText(held.directory_id), "-");
   NamesBySequence names;
@@ -23,8 +22,17 @@ NamesBySequence ListUnknownFiles(const archive::Location& place, const archive::
     const std::optional<archive::FileName> name = archive::FileName::Parse(text);
     if (name.has_value() && text.starts_with(begin)) names[name->sequence].push_back(*name);
   }
-  std::erase_if(names, [&held](const auto& each) {
-    return each.first <= held.sequence && each.second.size() == 1 && each.second.front().last_index <= held.last_index;
+  return names;
+}
+
+// Returns the names at each sequence number where the directory may not have written all of them itself.
+NamesBySequence ListUnknownFiles(const archive::Location& place, const LastRun& run) {
+  const NamesBySequence spooled = ListFilesOf(run.spool, run.held);
+  const uint64_t first_unsent = spooled.empty() ? run.held.sequence + 1 : spooled.begin()->first;
+  NamesBySequence names = ListFilesOf(place, run.held);
+  std::erase_if(names, [&](const auto& each) {
+    const auto& [sequence, files] = each;
+    return sequence < first_unsent && files.size() == 1 && files.front().last_index <= run.held.last_index;
   });
   return names;
 }
@@ -40,15 +48,21 @@ std::optional<archive::ArchiveFile> ReadLatest(const archive::Location& place,
   return latest;
 }
 
+// The directory may itself be the copy, of one that has run on without a further entry. Its log then has all of theirs.
+bool IsOwnFuture(const archive::ArchiveFile* first, const archive::ArchiveFile* last, const LastRun& run) {
+  if (first->name.sequence <= run.held.sequence || EndIndex(last) > run.held.last_index) return false;
+  const bool has_no_election = !first->is_base() && first->header.first.position.term == EndTerm(last);
+  return has_no_election || (EndIndex(last) == run.held.last_index && EndTerm(last) == run.last_term);
+}
+
 }  // namespace
 
 int64_t FindLaterCopy(const archive::Location& place, const LastRun& run, absl::Time now) {
-  NamesBySequence names = ListUnknownFiles(place, run.held);
+  NamesBySequence names = ListUnknownFiles(place, run);
   if (names.empty()) return 0;
   // Files before a break in the numbers are of an earlier copy, after which this directory has served again.
   auto begin = std::prev(names.end());
   while (begin != names.begin() && std::prev(begin)->first + 1 == begin->first) --begin;
-  const bool is_twin = begin->first <= run.held.sequence;
   const std::optional<archive::ArchiveFile> first = ReadLatest(place, begin->second);
   if (!first.has_value() || EndTime(&*first) <= run.alive) return 0;
   // Only a piece shows that its writer has had a quorum.
@@ -60,10 +74,7 @@ int64_t FindLaterCopy(const archive::Location& place, const LastRun& run, absl::
     // Where the copy has written a base, the piece with that number is this directory's own.
     if (!last.has_value() || EndTime(&*last) <= run.alive) continue;
     const bool has_served = ServedTime(&*last) > run.alive && EndTime(&*last) <= now + archive::kClockSkewMax;
-    const bool has_written = EndRevision(&*last) > first->header.first.position.revision;
-    // A directory that was copied while it ran may lack only the note of its own last files.
-    const bool is_other = is_twin || EndTerm(&*last) > run.last_term;
-    return has_served && has_written && is_other ? EndRevision(&*last) : 0;
+    return has_served && !IsOwnFuture(&*first, &*last, run) ? EndRevision(&*last) : 0;
   }
   return 0;
 }

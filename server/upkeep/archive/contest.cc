@@ -88,7 +88,10 @@ int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, int64_t r
   int64_t reached = 0;
   for (const History& history : catalog.histories) {
     FileList files = UsableFilesOf(history);
-    std::erase_if(files, [&](const ArchiveFile* file) { return !HasGoneOnWithout(file, directory_id, revision); });
+    // Another cluster needs no skip of revisions: a restore may have left that out, or all members have been replaced.
+    const bool is_other = std::ranges::none_of(files, [&](auto* file) { return KnowsDirectory(file, directory_id); }) &&
+                          HighestRevisionOf(history) > 1;
+    std::erase_if(files, [&](auto* file) { return !is_other && !HasGoneOnWithout(file, directory_id, revision); });
     if (files.empty()) continue;
     const auto [first, last] = std::ranges::minmax(files, {}, EndTime);
     if (served < EndTime(first) && EndTime(last) <= now + kClockSkewMax) reached = std::max(reached, EndRevision(last));

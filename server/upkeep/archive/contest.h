@@ -18,9 +18,9 @@ bool IsContested(const History& history, const History& branch);
 // skipped beyond that one's revisions, so only the clocks say that it is the earlier one.
 bool MayBeSuccessor(const History& other, const History& last);
 
-// Returns the highest revision of a recovery or a restore that has begun after the side of this directory last served,
-// or zero. That side has been up at `served`, and has reached `revision`. A history that ends after `now` has had a
-// wrong clock, and shows nothing.
+// Returns the highest revision of a recovery or of another cluster with data that has begun after the side of this
+// directory last served, or zero. That side has been up at `served`, and has reached `revision`. A history that ends
+// after `now` has had a wrong clock, and shows nothing.
 int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, int64_t revision, absl::Time served,
                         absl::Time now);
 

@@ -6,7 +6,8 @@ import re
 import shutil
 import tempfile
 
-from harness import KEELCTL, b64, introduce, run
+from backups import restore_flags
+from harness import KEELCTL, b64, introduce, must, run, write
 from members import lose
 from outage_test import QUICK, OutageCase, kill
 from with_log_test import restore
@@ -191,15 +192,65 @@ class ArchivesTest(OutageCase):
             kill(a)
             for member in b, c:
                 member.launch()
-                self.says(member, "has a recovery or a restore from after this member's last run")
+                self.says(member, "a recovery or a restore from after this member's last run")
             kill(c)
             restart(b, self.advice(rf"impossible or unwanted, .*restore the --archive-dir .* {b.settings['name']} with (--recover=\S+)", b)[1])
             self.ready(b)
             self.archive(b, "other side")
             kill(b)
             a.launch()
-            self.says(a, "has a recovery or a restore from after this member's last run")
+            self.says(a, "a recovery or a restore from after this member's last run")
             kill(*members)
+
+    def test_former_members_wait_for_a_restore_that_has_skipped_no_revisions(self):
+        old, new = (self.static(1, "--archive-dir=archive", "--archive-interval=100ms")[0] for _ in range(2))
+        self.archive(*self.launch(old), "early")
+        old.do("snapshot", "save", "backup")
+        self.archive(old, "later")
+        kill(old)
+        must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(new))
+        self.archive(*self.launch(new))
+        new.stop()
+        old.launch()
+        self.advice("restore the --archive-dir .* later writes of another cluster", old)
+
+    def test_an_original_with_pieces_in_its_spool_waits_for_its_copy(self):
+        original, twin = (self.static(1, "--archive-dir=archive", "--archive-interval=100ms")[0] for _ in range(2))
+        self.archive(*self.launch(original), "early")
+        original.stop()
+        shutil.copytree(original.name, twin.name)
+        original.set("--archive-dir=unmounted")
+        write("unmounted", "")
+        self.launch(original)
+        while len(glob.glob(f"{original.name}/archive/*.piece")) < 10:
+            self.put(original)
+        kill(original)
+        twin.set("--archive-interval=1h")
+        self.launch(twin)[0].do("role", "add", "has no revision")
+        twin.stop()
+        original.set("--archive-dir=archive")
+        original.launch()
+        self.says(original, "has files of a copy of this directory")
+
+    def test_originals_wait_for_the_archive_of_one_member(self):
+        originals, twins = self.static(3), self.static(3)
+        for archivist in originals[2], twins[2]:
+            archivist.set("--archive-dir=archive", "--archive-interval=100ms")
+        self.archive(self.launch(*originals)[2], "early")
+        kill(*originals)
+        for original, twin in zip(originals, twins):
+            shutil.copytree(original.name, twin.name)
+        self.archive(self.launch(*twins)[2])
+        kill(*twins)
+        a, b, c = originals
+        c.launch()
+        self.says(c, "but the member has archived entry")
+        for member in a, b:
+            member.launch()
+        self.advice(f"(?s)of ({a.name}|{b.name}) is an older copy.* once without --archive-dir.* restore the --archive-dir", *originals)
+        restart(c, "--archive-dir=")
+        self.ready(a)
+        self.assertFalse(self.has(a))
 
     def test_a_copy_that_writes_into_the_archive_does_not_stop_its_original(self):
         def sequences():
