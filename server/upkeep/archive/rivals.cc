@@ -46,7 +46,10 @@ bool Alternate(const FileList& a, const FileList& b) {
 
 // Returns true if `late` has served after `early`, although it has begun before all entries of that one.
 bool HasReturnedBehind(const FileList& late, const FileList& early, const Chains& unforked) {
-  const auto bridges = [&](const FileList& bridge) { return Bridges(bridge, late, early); };
+  // A chain that begins beyond the end of `late` shows nothing, because both sides may have used the same terms.
+  const auto bridges = [&](const FileList& bridge) {
+    return BeginOf(bridge).position.index <= EndIndex(late.back()) && Bridges(bridge, late, early);
+  };
   return FindClockLead(late, early) > kUpToDate && std::ranges::none_of(unforked, bridges);
 }
 

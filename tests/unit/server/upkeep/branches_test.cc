@@ -38,6 +38,8 @@ class BranchesTest : public ::testing::Test {
     history_.files.push_back({.name = FileName::Of(header), .checked = Checked::kHeader, .header = header});
   }
 
+  // The next files do not go on from the present ones, because the retention has removed those in between.
+  void BreakChains() { ends_.clear(); }
   History TakeFiles() { return std::exchange(history_, {}); }
   std::vector<History> Separated(absl::Time now = absl::InfiniteFuture()) const {
     Catalog catalog{.histories = {history_}};
@@ -199,6 +201,18 @@ TEST_F(BranchesTest, AClusterThatOnlySeemsToOutlastItsRestoreDoesNotFollowIt) {
   Add(kSurvivor, 200, Old(12, 3));  // It has paused, and the restore has been given up.
   original.files.push_back(TakeFiles().files.back());
   EXPECT_FALSE(MayBeSuccessor(restored, original));
+}
+
+TEST_F(BranchesTest, CopiesFromBeforeTheRetainedFilesAreAnotherSideEvenInTheSameTerm) {
+  for (const auto& [second, index] : {std::pair(100, 50U), std::pair(200, 12U)}) {
+    BreakChains();
+    for (const uint64_t directory : {kSurvivor, kOther}) {
+      Add(directory, second, Old(index, 3));
+      Add(directory, second + 10, Old(index + 2, 3));
+    }
+  }
+  ASSERT_EQ(Separated().size(), 2U);
+  EXPECT_EQ(Kept().files.back().header.last.position, Old(14, 3));
 }
 
 // The last file is that of a member which has been cut off, and the clocks differ by a little.
