@@ -334,8 +334,9 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
     WeighLosses(fellows, survey, token_file, &way);
     if (fellows.Newest(MayWaitForArchive) != nullptr) {
       way.advice =
-          "if only a rehearsal or a copy has written the archive's later files, start the members once without "
-          "--archive-dir. Otherwise " +
+          "if only a rehearsal has written the archive's later files, stop it, and start the members once without "
+          "--archive-dir and any --archive-recipient, which gives its writes up. If the cluster has moved, start it at "
+          "its new place, and disable these members. Otherwise " +
           way.advice;
     }
     if (!way.former_member.empty()) {
