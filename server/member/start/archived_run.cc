@@ -13,6 +13,7 @@
 #include "server/upkeep/archive/contest.h"
 #include "server/upkeep/archive/file_facts.h"
 #include "server/upkeep/archive/options.h"
+#include "server/upkeep/archive/own_files.h"
 #include "server/upkeep/archive/spool.h"
 
 namespace keel::server {
@@ -41,15 +42,14 @@ bool AreOfTwin(const std::vector<archive::ArchiveFile>& next, const std::optiona
 // file with such entries belongs to a branch that the directory has left knowingly.
 uint64_t FindForgottenIndex(const archive::Location& place, const archive::FileName& held, absl::Time started,
                             const std::optional<archive::Moment>& sealed) {
-  const std::string begin =
-      absl::StrCat(archive::IdText(held.cluster_id), "-", archive::IdText(held.directory_id), "-");
   std::vector<archive::ArchiveFile> later;
   std::vector<archive::ArchiveFile> next;
-  for (const std::string& text : place.List(begin, held.ToString()).value_or(std::vector<std::string>())) {
-    const std::optional<archive::FileName> name = archive::FileName::Parse(text);
-    if (!name.has_value() || !text.starts_with(begin) || name->sequence <= held.sequence) continue;
-    if (name->sequence == held.sequence + 1) next.push_back({.name = *name});
-    if (name->last_index > held.last_index) later.push_back({.name = *name});
+  for (const auto& [sequence, names] : ListFilesOf(place, held, held.ToString())) {
+    if (sequence <= held.sequence) continue;
+    for (const archive::FileName& name : names) {
+      if (sequence == held.sequence + 1) next.push_back({.name = name});
+      if (name.last_index > held.last_index) later.push_back({.name = name});
+    }
   }
   if (later.empty()) return 0;
   ReadHeaders(place, &next);

@@ -2,28 +2,15 @@
 
 #include <algorithm>
 #include <iterator>
-#include <map>
 #include <optional>
-#include <string>
 #include <vector>
-#include "absl/strings/str_cat.h"
 #include "server/upkeep/archive/file_facts.h"
+#include "server/upkeep/archive/own_files.h"
 
 namespace keel::server {
 namespace {
 
-using NamesBySequence = std::map<uint64_t, std::vector<archive::FileName>>;
-
-NamesBySequence ListFilesOf(const archive::Location& place, const archive::FileName& held) {
-  const std::string begin =
-      absl::StrCat(archive::IdText(held.cluster_id), "-", archive::IdText(held.directory_id), "-");
-  NamesBySequence names;
-  for (const std::string& text : place.List(begin).value_or(std::vector<std::string>())) {
-    const std::optional<archive::FileName> name = archive::FileName::Parse(text);
-    if (name.has_value() && text.starts_with(begin)) names[name->sequence].push_back(*name);
-  }
-  return names;
-}
+using archive::NamesBySequence;
 
 // Returns the names at each sequence number where the directory may not have written all of them itself.
 NamesBySequence ListUnknownFiles(const archive::Location& place, const LastRun& run) {
