@@ -20,7 +20,7 @@ std::vector<std::string> NamesIn(const std::string& dir) {
 
 struct WrongCurrent {
   std::string dir;
-  std::string right_content;
+  std::string candidate;
   bool is_missing = false;
 };
 
@@ -34,7 +34,7 @@ std::optional<WrongCurrent> CompareWithOnlyCandidate(const std::string& dir, con
   const std::string line = candidates.front() + "\n";
   const absl::StatusOr<std::string> content = ReadWhole(Disk::Real(), dir + "/CURRENT");
   if (content.ok() ? *content == line : !absl::IsNotFound(content.status())) return std::nullopt;
-  return WrongCurrent{dir, line, !content.ok()};
+  return WrongCurrent{dir, candidates.front(), !content.ok()};
 }
 
 std::optional<WrongCurrent> FindWrongCurrent(const std::string& state_dir) {
@@ -51,10 +51,9 @@ std::optional<WrongCurrent> FindWrongCurrent(const std::string& state_dir) {
 bool CanRepairCurrentFiles(const std::string& state_dir) { return FindWrongCurrent(state_dir).has_value(); }
 
 absl::StatusOr<std::optional<std::string>> GenerationAfterRepair(const std::string& state_dir) {
-  std::optional<WrongCurrent> wrong = CompareWithOnlyCandidate(state_dir, kGenerationPrefix);
+  const std::optional<WrongCurrent> wrong = CompareWithOnlyCandidate(state_dir, kGenerationPrefix);
   if (!wrong.has_value()) return CurrentGeneration(state_dir);
-  wrong->right_content.pop_back();
-  return absl::StrCat(state_dir, "/", wrong->right_content);
+  return absl::StrCat(state_dir, "/", wrong->candidate);
 }
 
 absl::StatusOr<std::string> RepairCurrentFiles(const std::string& state_dir) {
@@ -66,7 +65,7 @@ absl::StatusOr<std::string> RepairCurrentFiles(const std::string& state_dir) {
     const std::string path = wrong->dir + "/CURRENT";
     if (!wrong->is_missing)
       KEEL_RETURN_IF_ERROR(Disk::Real().Rename(path, absl::StrCat(wrong->dir, "/", kSetAsidePrefix, "CURRENT")));
-    KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), path, wrong->right_content));
+    KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), path, wrong->candidate + "\n"));
     found.push_back(absl::StrCat(path, wrong->is_missing ? " was missing" : " was damaged"));
   }
   return absl::StrJoin(found, "; ");

@@ -493,8 +493,8 @@ class StartRules {
 
   // Such members could elect a leader that lacks the cluster's later writes.
   Verdict LeftBehind() const {
-    if (const Standing* const witness = fellows_.WitnessOfLoss();
-        witness != nullptr && CanVote(own_) && IsVoter(own_) && HasState(own_)) {
+    const bool votes = CanVote(own_) && IsVoter(own_) && HasState(own_);
+    if (const Standing* const witness = fellows_.WitnessOfLoss(); witness != nullptr && votes) {
       return Decision{
           .step = kWait,
           .reason = witness->name() + " has committed entries that the voters lack, so some are older copies",
@@ -502,8 +502,7 @@ class StartRules {
     }
     // Voters that start together could elect a leader before they look again. An absent one may yet hold the entries.
     if (const Standing* const archivist = fellows_.ArchivistOfLoss();
-        archivist != nullptr && own_.waits() && CanVote(own_) && IsVoter(own_) && HasState(own_) && !IsLastResort() &&
-        !IsForced()) {
+        archivist != nullptr && votes && own_.waits() && !IsLastResort() && !IsForced()) {
       return Decision{kWait, archivist->name() + " has archived entries that no voter which answers holds"};
     }
     if (!(own_.is_set_back() || own_.is_superseded()) || Leader() != nullptr || fellows_.NextSetBack() == &own_)

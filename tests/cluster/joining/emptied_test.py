@@ -192,14 +192,14 @@ class ArchivesTest(OutageCase):
             kill(a)
             for member in b, c:
                 member.launch()
-                self.says(member, "a recovery or a restore from after this member's last run")
+                self.says(member, "has another cluster, a recovery or a restore from after this member's last run")
             kill(c)
             restart(b, self.advice(rf"impossible or unwanted, .*restore the --archive-dir .* {b.settings['name']} with (--recover=\S+)", b)[1])
             self.ready(b)
             self.archive(b, "other side")
             kill(b)
             a.launch()
-            self.says(a, "a recovery or a restore from after this member's last run")
+            self.says(a, "has another cluster, a recovery or a restore from after this member's last run")
             kill(*members)
 
     def test_former_members_wait_for_a_restore_that_has_skipped_no_revisions(self):
