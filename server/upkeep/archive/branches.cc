@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <tuple>
+#include <utility>
 #include "server/upkeep/archive/contest.h"
 #include "server/upkeep/archive/file_facts.h"
 #include "server/upkeep/archive/forks.h"
@@ -22,17 +23,41 @@ const ArchiveFile* LastOf(const FileList& files) {
   return std::ranges::max(files, {}, [](auto* file) { return std::pair(EndTime(file), file->name.sequence); });
 }
 
-// Adds the files that contradict a later one.
+bool GoesOnFrom(const ArchiveFile* next, const ArchiveFile* file) {
+  return FirstIndex(next) == EndIndex(file) && next->header.first.position.term == EndTerm(file) &&
+         next->header.first.position.revision == EndRevision(file);
+}
+
+// Returns a file of `kept`, which is by last index, that cannot be on one log with `file`, or null.
+const ArchiveFile* FindContradiction(const ArchiveFile* file, const std::map<uint64_t, const ArchiveFile*>& kept) {
+  const Position& last = file->header.last.position;
+  if (const auto from = kept.lower_bound(last.index);
+      from != kept.end() && !MayPrecede(last, from->second->header.last.position))
+    return from->second;
+  const auto after = kept.upper_bound(last.index);
+  const ArchiveFile* const before = after != kept.begin() ? std::prev(after)->second : nullptr;
+  return before != nullptr && !MayPrecede(before->header.last.position, last) ? before : nullptr;
+}
+
+// Adds the files that contradict a later one. A directory's further files may lie beyond the kept side's last entry,
+// where nothing contradicts them. So they are added too, if the directory has ended before that side's file.
 void AddContradictedFiles(const FileList& latest_first, FileSet* abandoned) {
-  std::map<uint64_t, Position> kept;
+  std::map<uint64_t, const ArchiveFile*> kept;
+  std::map<uint64_t, FileList> later;  // The kept files by directory, the latest first.
   for (const ArchiveFile* const file : latest_first) {
-    const Position& last = file->header.last.position;
-    const auto from = kept.lower_bound(last.index);
-    const auto after = kept.upper_bound(last.index);
-    if ((from != kept.end() && !MayPrecede(last, from->second)) ||
-        (after != kept.begin() && !MayPrecede(std::prev(after)->second, last)))
+    FileList& further = later[file->name.directory_id];
+    if (const ArchiveFile* const rival = FindContradiction(file, kept); rival != nullptr) {
       abandoned->insert(file);
-    if (!abandoned->contains(file)) kept.emplace(last.index, last);
+      if (further.empty() || EndTime(further.front()) >= ServedTime(rival) || !GoesOnFrom(further.back(), file))
+        continue;
+      abandoned->insert(further.begin(), further.end());
+      for (const ArchiveFile* const each : std::exchange(further, {})) {
+        if (const auto at = kept.find(EndIndex(each)); at != kept.end() && at->second == each) kept.erase(at);
+      }
+    } else if (!abandoned->contains(file)) {
+      kept.emplace(EndIndex(file), file);
+      further.push_back(file);
+    }
   }
 }
 

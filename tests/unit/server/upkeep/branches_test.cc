@@ -71,6 +71,16 @@ class BranchesTest : public ::testing::Test {
   std::map<uint64_t, int> ahead_by_;
 };
 
+TEST_F(BranchesTest, AMemberThatOnlyTheAbandonedSideHadLeavesNoFileBehind) {
+  Add(kSurvivor, 0, Old(1));
+  Add(kSurvivor, 10, Old(10));
+  Add(kJoiner, 20, {12, 3, 10});
+  Add(kJoiner, 30, {16, 3, 14});
+  Add(kJoiner, 40, {16, 3, 14});
+  Add(kSurvivor, 100, {12, 3, 11});
+  ExpectKept({12, 3, 11});
+}
+
 class BranchesWithWrongClockTest : public BranchesTest, public ::testing::WithParamInterface<int> {};
 
 TEST_P(BranchesWithWrongClockTest, ARecoveryThatHasLostNothingIsNeverOverruled) {
