@@ -193,6 +193,12 @@ groups:
         annotations:
           summary: Two sides of {{ $labels.job }} have written into the archive of {{ $labels.instance }}.
           description: Copies or given-up members may be serving. `keelctl archive status` lists the sides.
+      - alert: KeelArchivePassedOver
+        expr: keel_archive_passed_over_revision{job=~".*keel.*"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The archive of {{ $labels.instance }} has writes that {{ $labels.job }} lacks.
+          description: The members may have started on older copies. `keelctl doctor` says how to go on.
       - alert: KeelArchiveBaseOld
         expr: time() - keel_archive_last_base_timestamp_seconds{job=~".*keel.*"} > 2 * 24 * 3600
         for: 1h

@@ -61,6 +61,7 @@
 #include "server/member/start/ancestry_keeper.h"
 #include "server/member/start/force_claim.h"
 #include "server/member/start/lobby.h"
+#include "server/member/start/archive_audit.h"
 #include "server/member/start/lookout.h"
 #include "server/member/start/waiting_page.h"
 #include "server/member/start_check.h"
@@ -411,6 +412,10 @@ class ServerImpl final : public Server {
     options.read_index = [this](std::function<void(bool)> done) {
       store_->Barrier([done = std::move(done)](const absl::Status& status) { done(status.ok()); });
     };
+    if (!config_.archive_dir.empty()) {
+      archive_audit_.emplace(&config_, &data_);
+      options.holds_retention = [this] { return archive_audit_->holds_retention(); };
+    }
     archiver_ = archive::Archiver::Create(std::move(options), data_.store.get(), data_.log.get(), applier_.get());
     StopLater(archiver_);
     AddArchiveSeries(archiver_.get(), metrics_.get());
@@ -812,6 +817,10 @@ class ServerImpl final : public Server {
     reencryptor_.emplace(&data_.key_scope->keys(), data_.data_dir.get(), data_.store.get(), metrics_.get());
     StopLater(reencryptor_);
     if (archiver_ != nullptr) archiver_->Start();
+    if (archive_audit_.has_value()) {
+      archive_audit_->Start(&member_);
+      StopLater(archive_audit_);
+    }
     joining_.emplace(&config_, &data_, &member_, peers_.get());
     StopLater(joining_);
     rollback_->Start(&member_, &*store_, LocksOfLayers(), data_.identity.starts);
@@ -932,6 +941,7 @@ class ServerImpl final : public Server {
   std::optional<MemberJoining> joining_;
   std::optional<RollbackKeeper> rollback_;
   std::optional<Lookout> lookout_;
+  std::optional<ArchiveAudit> archive_audit_;  // The member has one with --archive-dir.
   std::optional<AncestryKeeper> ancestry_;
   std::optional<Repairer> repairer_;
   std::optional<Scrubber> scrubber_;

@@ -53,7 +53,7 @@ class StartRules {
       if (std::optional<Decision> decision = (this->*rule)(); decision.has_value()) return *std::move(decision);
     }
     if (own_.is_set_back()) return RunOlderCopy();
-    if (now_.reads_archive && Leader() == nullptr && !HasWaited())
+    if (own_.waits() && fellows_.Newest(&Standing::reads_archive) != nullptr && Leader() == nullptr && !HasWaited())
       return {kWait, "looking for later writes in the archive"};
     if (!flags_.forces || !own_.waits()) return {};
     return {kRun, absl::StrCat("ignoring --force-new-cluster, because ",
@@ -171,7 +171,7 @@ class StartRules {
                                   ", which its flags omit; to return to that cluster, start those and replace this "
                                   "member (docs/membership.md), or restart it with --form-empty to begin a new one")};
     }
-    if (now_.reads_archive && !HasWaited()) return {kWait, "looking for an earlier cluster in the archive"};
+    if (own_.reads_archive() && !HasWaited()) return {kWait, "looking for an earlier cluster in the archive"};
     const bool peer_has_archive =
         !flags_.forms_empty && absl::c_any_of(survey_.answers, std::mem_fn(&Standing::archive_is_in_use));
     if (!now_.is_archived && !peer_has_archive) return {kFound};
@@ -497,7 +497,9 @@ class StartRules {
     if (const Standing* const witness = fellows_.WitnessOfLoss(); witness != nullptr && votes) {
       return Decision{
           .step = kWait,
-          .reason = witness->name() + " has committed entries that the voters lack, so some are older copies",
+          .reason = witness->name() + (witness->superseded_start() != 0
+                                           ? " has found in its archive that the cluster has gone on elsewhere"
+                                           : " has committed entries that the voters lack, so some are older copies"),
           .witness = witness->name()};
     }
     // Voters that start together could elect a leader before they look again. An absent one may yet hold the entries.

@@ -47,7 +47,6 @@ struct Situation {
   bool is_removed = false;        // The member's own state says so.
   bool has_lost_vote = false;     // The log is in doubt, and there is no second copy of the term and the vote.
   bool was_forced_since = false;  // The note shows that the last start had --force-new-cluster, whatever `record` says.
-  bool reads_archive = false;     // The starting member is still looking whether its archive shows a later run.
   bool is_archived = false;       // The directory is empty, and the archive has files of the cluster of the flags.
   std::set<std::string> former_peers = {};  // The directory is empty. These may have its data, and the flags omit them.
   std::optional<FirstData> first_data = {};  // With --join, the others have agreed that this member forms the cluster.

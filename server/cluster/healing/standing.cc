@@ -40,9 +40,18 @@ void DescribeState(const StateSummary& state, Standing* standing) {
     listed->set_id(record.id);
     listed->set_name(record.name);
     listed->set_directory_id(record.directory.id);
+    listed->set_starts(record.directory.starts);
     listed->set_is_observer(record.observer);
     listed->set_ignores_rollbacks(IgnoresRollbacks(record));
     listed->mutable_peer_urls()->Add(record.peer_urls.begin(), record.peer_urls.end());
+  }
+}
+
+void DescribeStarts(const std::vector<PeerStart>& seen, Standing* standing) {
+  for (Standing::Member& listed : *standing->mutable_members()) {
+    for (const PeerStart& peer : seen) {
+      if (peer.member_id == listed.id()) listed.set_starts(std::max(listed.starts(), peer.directory.starts));
+    }
   }
 }
 
@@ -313,12 +322,26 @@ bool Fellows::MayExplainLoss() const {
          }) != nullptr;
 }
 
+// Returns true if the archive has shown that the cluster has gone on without `archivist`, and that holds for the others
+// too. It does not if they have gone on themselves: with a copy of its directory, without it, or with a rollback.
+bool Fellows::IsLeftBehindWith(const Standing& archivist) const {
+  const auto has_gone_on = [&archivist](const Standing& member) {
+    if (member.rollback_index() > archivist.last_index()) return true;
+    const auto listed = std::ranges::find(member.members(), archivist.member_id(), &Standing::Member::id);
+    return listed != member.members().end() ? listed->starts() > archivist.superseded_start()
+                                            : member.membership_index() > archivist.last_index();
+  };
+  return archivist.superseded_start() != 0 && !archivist.is_outside() && Newest(has_gone_on) == nullptr;
+}
+
 const Standing* Fellows::ArchivistOfLoss() const {
   const Standing* const best = Newest(CanVote);
   if (best == nullptr || MayExplainLoss()) return nullptr;
-  return Newest([best, held = LastValidIndex(*best)](const Standing& member) {
-    return member.is_set_back() && member.founding_id() == best->founding_id() && member.forgotten_index() > held &&
-           best->rollback_index() <= member.last_index() && (member.archived_index() > held || member.awaits_archive());
+  return Newest([this, best, held = LastValidIndex(*best)](const Standing& member) {
+    if (member.founding_id() != best->founding_id()) return false;
+    if (IsLeftBehindWith(member)) return true;
+    return member.is_set_back() && member.forgotten_index() > held && best->rollback_index() <= member.last_index() &&
+           (member.archived_index() > held || member.awaits_archive());
   });
 }
 
@@ -343,6 +366,7 @@ const Standing* Fellows::BestVoter() const {
 }
 
 bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const {
+  if (member.superseded_start() != 0 && (IsLeftBehindWith(member) || CanVote(best))) return IsLeftBehindWith(member);
   const uint64_t held = LastValidIndex(best);
   if (std::max(member.archived_index(), member.later_state_index()) > held || member.archive_has_later_history())
     return true;

@@ -9,6 +9,7 @@
 #include "absl/functional/function_ref.h"
 #include "proto/joining.pb.h"
 #include "raft/core.h"
+#include "server/cluster/peer/peer_identity.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
@@ -39,7 +40,8 @@ StateSummary FactsOf(const storage::StateStore& store);
 // These fill in a standing. Call DescribeRecord() last, because the recovery token depends on the other fields.
 void DescribeState(const StateSummary& state, joining::Standing* standing);
 void DescribeLog(raft::Index start, raft::EntryId last, const raft::Membership& newest, joining::Standing* standing);
-void DescribeRaft(const raft::CoreStatus& status, joining::Standing* standing);  // It includes the log.
+void DescribeStarts(const std::vector<PeerStart>& seen, joining::Standing* standing);  // It follows DescribeState().
+void DescribeRaft(const raft::CoreStatus& status, joining::Standing* standing);        // It includes the log.
 void DescribeRecord(const joining::Record& record, joining::Standing* standing);
 
 // Returns a key that orders logs as Raft's elections do.
@@ -113,7 +115,7 @@ class Fellows {
   // Returns a member that has committed an entry which every possible leader lacks, or null. Raft rules that out, so
   // some of the voters are older copies.
   const joining::Standing* WitnessOfLoss() const;
-  // Returns an older copy whose archive may still have committed entries that no member with a vote holds, or null.
+  // Returns a member whose archive may still have committed entries that no member with a vote holds, or null.
   const joining::Standing* ArchivistOfLoss() const;
   // Returns the one set-back member that may run although there is no leader, or null. They run once nobody
   // else may hold more, the newest first, and only until there is a majority. So only the newest log can win the
@@ -137,6 +139,7 @@ class Fellows {
 
  private:
   bool MayExplainLoss() const;
+  bool IsLeftBehindWith(const joining::Standing& archivist) const;
   bool MayTestify(const joining::Standing& member) const;
   bool MayLeadToMore(const joining::Standing& member, const joining::Standing& best) const;
   const joining::Standing* BestVoter() const;

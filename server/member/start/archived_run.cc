@@ -6,7 +6,6 @@
 #include <set>
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "server/member/bootstrap.h"
 #include "server/member/start/later_copy.h"
 #include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/catalog.h"
@@ -23,6 +22,12 @@ namespace {
 constexpr std::chrono::milliseconds kQuickArchiveLook(300);
 constexpr char kIfRehearsal[] = "; if that was a rehearsal, start once without --archive-dir after it has ended";
 constexpr size_t kLaterFilesReadMax = archive::kBucketReadsMax;
+
+std::string SpoolDir(const Config& config) { return config.data_dir + "/" + archive::kSpoolName; }
+
+archive::Progress ReadProgress(const Config& config) {
+  return archive::Spool(&storage::Disk::Real(), SpoolDir(config)).ReadProgress().value_or(archive::Progress());
+}
 
 void ReadHeaders(const archive::Location& place, std::vector<archive::ArchiveFile>* files) {
   std::vector<archive::ArchiveFile*> unread(files->size());
@@ -98,6 +103,18 @@ int64_t FindSuccessor(const archive::Location& place, uint64_t directory_id, int
   return catalog.ok() ? archive::FindSuccessorOf(*catalog, directory_id, revision, served, absl::Now()) : 0;
 }
 
+// Nothing is committed without the only voter. So another member with later entries has followed a copy of it, which
+// need not have archived anything itself. Returns that member's last revision, or zero.
+int64_t FindFollowerOfCopy(const archive::Location& place, const LastRun& run) {
+  int64_t revision = 0;
+  for (const auto& [writer, file] : ReadLastFiles(place)) {
+    if (writer == run.held.directory_id || !file.is_usable() || !KnowsDirectory(&file, run.held.directory_id)) continue;
+    const bool is_later = run.alive < ServedTime(&file) && EndTime(&file) <= absl::Now() + archive::kClockSkewMax;
+    if (is_later && EndIndex(&file) > run.held.last_index) revision = std::max(revision, EndRevision(&file));
+  }
+  return revision;
+}
+
 // Returns the highest revision in the archive if none of its writers has known one of the `directories`, or else zero.
 int64_t FindStrangersRevision(const archive::Location& place, const std::set<uint64_t>& directories) {
   const auto is_live = [&directories](uint64_t id) { return id != 0 && directories.contains(id); };
@@ -110,6 +127,12 @@ int64_t FindStrangersRevision(const archive::Location& place, const std::set<uin
 }
 
 }  // namespace
+
+// A version before 0.4 has not noted its start.
+absl::Time LastRunEnd(const Config& config, const joining::Record& record) {
+  return std::max(absl::FromUnixMicros(record.started_at()),
+                  ReadProgress(config).sealed.value_or(archive::Moment()).time);
+}
 
 std::string ArchivedRun::FindPassedOver(const joining::Standing& member) {
   if (config_.archive_dir.empty() || !config_.restore_from.empty() || MayFormEmpty(config_) ||
@@ -148,7 +171,7 @@ std::optional<uint64_t> ArchivedRun::Look(const std::string& question, const std
   return answer.get();
 }
 
-void ArchivedRun::Compare(const joining::Record& record, int64_t revision, Situation* situation) {
+void ArchivedRun::Compare(const joining::Record& record, const Bootstrapped& data, Situation* situation) {
   joining::Standing& own = situation->own;
   const std::string& place = config_.archive_dir;
   if (place.empty() || !CanVote(own) || !situation->damage.empty()) return;
@@ -156,7 +179,7 @@ void ArchivedRun::Compare(const joining::Record& record, int64_t revision, Situa
   if (std::exchange(compared_, directory) != directory) answers_.clear();
   const auto look = [&](const std::string& question, const std::function<uint64_t()>& find) {
     const std::optional<uint64_t> answer = Look(question, find, kQuickArchiveLook);
-    situation->reads_archive = situation->reads_archive || !answer.has_value();
+    if (!answer.has_value()) own.set_reads_archive(true);
     return answer.value_or(0);
   };
   if (own.cluster_id() == 0 && config_.join.empty() && !MayFormEmpty(config_)) {
@@ -168,16 +191,12 @@ void ArchivedRun::Compare(const joining::Record& record, int64_t revision, Situa
     situation->is_archived = look("empty", find) > 1;  // A member has the first entry before any founding.
   }
   if (!HasState(own)) return;
-  const std::string spool_dir = config_.data_dir + "/" + archive::kSpoolName;
-  const archive::Spool spool(&storage::Disk::Real(), spool_dir);
-  const archive::Progress progress = spool.ReadProgress().value_or(archive::Progress());
+  const archive::Progress progress = ReadProgress(config_);
   const archive::FileName held{.cluster_id = own.cluster_id(),
                                .directory_id = own.directory_id(),
                                .sequence = progress.next_sequence - 1,
                                .last_index = own.last_index()};
-  // A version before 0.4 has not noted its start.
-  const absl::Time started =
-      std::max(absl::FromUnixMicros(record.started_at()), progress.sealed.value_or(archive::Moment()).time);
+  const absl::Time started = LastRunEnd(config_, record);
   const uint64_t forgotten = look("own", [place, held, started, sealed = progress.sealed] {
     return FindForgottenIndex(place, held, started, sealed);
   });
@@ -191,17 +210,22 @@ void ArchivedRun::Compare(const joining::Record& record, int64_t revision, Situa
   }
   // Only its own files show until when the directory has served. A recovery has the operator's consent already.
   if (!progress.sealed.has_value() || record.owed_rollback().advances_revision()) return;
-  const auto find = [place, id = own.directory_id(), revision, served = absl::FromUnixMicros(record.started_at())] {
+  const auto find = [place, id = own.directory_id(), revision = data.store->current_revision().value(),
+                     served = absl::FromUnixMicros(record.started_at())] {
     return FindSuccessor(place, id, revision, served);
   };
   uint64_t reached = look("successor", find);
   if (reached == 0) {
-    const LastRun run{.held = held, .last_term = own.last_term(), .spool = spool_dir, .alive = started};
-    reached = look("copy", [place, run] { return FindLaterCopy(place, run, absl::Now()); });
+    const LastRun run{.held = held, .last_term = own.last_term(), .spool = SpoolDir(config_), .alive = started};
+    reached = look("copy", [place, run, is_alone = IsOnlyVoter(own)] {
+      const int64_t revision = FindLaterCopy(place, run, absl::Now());
+      return revision == 0 && is_alone ? FindFollowerOfCopy(place, run) : revision;
+    });
     own.set_has_later_copy(reached != 0);
   }
   if (reached == 0) return;
   own.set_is_superseded(true);
+  own.set_superseded_start(data.identity.starts);
   situation->damage = absl::StrCat(
       place,
       own.has_later_copy() ? " has files of a copy of this directory" : " has another cluster, a recovery or a restore",

@@ -13,10 +13,14 @@
 #include <optional>
 #include <string>
 #include "server/cluster/healing/decision.h"
+#include "server/member/bootstrap.h"
 #include "server/member/config.h"
 #include "server/transport/net/detached_tasks.h"
 
 namespace keel::server {
+
+// Returns until when the data directory is known to have been in use, or the epoch before its first start.
+absl::Time LastRunEnd(const Config& config, const joining::Record& record);
 
 // Looks into --archive-dir once for each directory that a start finds. Not thread-safe.
 class ArchivedRun {
@@ -25,8 +29,8 @@ class ArchivedRun {
   explicit ArchivedRun(const Config* config) : config_(*config) {}
 
   // Notes in `situation` what the archive shows, or that it is still being read. The first call for a directory may
-  // block briefly. `revision` is that of the member's state.
-  void Compare(const joining::Record& record, int64_t revision, Situation* situation);
+  // block briefly.
+  void Compare(const joining::Record& record, const Bootstrapped& data, Situation* situation);
   // An empty member calls this before it joins the cluster of `member`, which was founded in its absence. Returns a
   // warning if the archive has only other clusters' writes, or else an empty string. It blocks at most for patience.
   std::string FindPassedOver(const joining::Standing& member);

@@ -404,6 +404,7 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   CompareWithLaterStates(state_dir, later, &found_);
   // The file PEERS also knows the members that have joined since the state's last flush.
   KEEL_ASSIGN_OR_RETURN(member_->seen, ReadPeersFile(config_.data_dir));
+  DescribeStarts(member_->seen, &own);
   if (own.log() != Standing::SOUND && HasState(own)) {
     own.set_unlisted_peers(std::ranges::count_if(member_->seen, [&](const PeerStart& peer) {
       return !newest.Contains(raft::MemberId(peer.member_id)) &&

@@ -16,6 +16,7 @@
 #include "server/member/joining/first_state.h"
 #include "server/member/joining/join_flags.h"
 #include "server/member/returning_member.h"
+#include "server/member/start/archive_audit.h"
 #include "server/member/start/archived_run.h"
 #include "server/member/start/found_data.h"
 #include "server/member/start/inquiry.h"
@@ -89,9 +90,7 @@ class Lobby {
     Situation situation = data_.situation();
     situation.own.set_waits(true);
     if (is_unreadable) situation.own.set_state(joining::Standing::UNREADABLE);
-    const storage::StateStore* const store = data_.member().store.get();
-    archived_run_.Compare(data_.join_file().record(), store != nullptr ? store->current_revision().value() : 0,
-                          &situation);
+    archived_run_.Compare(data_.join_file().record(), data_.member(), &situation);
     inquiry_.Complete(data_.join_file().record(), began_, &situation);
     situation.own.set_archive_is_in_use(situation.is_archived);
     situation.flags.holds_force = holds_force_;
@@ -234,7 +233,7 @@ class Lobby {
         return Apply(situation);
       case kFound:
         WarnOfPassedOverArchive(NewestList(survey));
-        return Found();
+        return Found(/*is_first=*/absl::c_none_of(survey.answers, HasAdmittedState));
       case kEnter: {
         KEEL_ASSIGN_OR_RETURN(Joined joined, FindInCluster(config_, *NewestList(survey)));
         WarnOfPassedOverArchive(NewestList(survey));
@@ -275,6 +274,7 @@ class Lobby {
       inquiry_.Ask(without_consent, nullptr);
     }
     KEEL_RETURN_IF_ERROR(RecallUsedRevision());
+    NotePause(decision, fellows);
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Open(decision));
     member.ancestry = std::make_shared<LiveAncestry>(data_.join_file().record().ancestry());
     for (const joining::Standing* const fellow :
@@ -287,6 +287,19 @@ class Lobby {
       RecallCommit(situation.own.ancestry(), &member.initial);
     }
     return Finish(std::move(member));
+  }
+
+  // The pause only helps after an accident, so a full disk must not stop the start here.
+  void NotePause(const Decision& decision, const Fellows& fellows) {
+    const bool gives_writes_up =
+        config_.archive_dir.empty() || decision.step == kRecover || decision.accepts_loss || decision.drops_fork;
+    const absl::Time from = LastRunEnd(config_, data_.join_file().record());
+    const auto note = [&](joining::Record& record) {
+      if (gives_writes_up) return ForgetPauses(&record);
+      if (from != absl::UnixEpoch() && TenureOf(fellows).since > absl::ToUnixMicros(from))
+        BeginPause(from, fellows.all().front()->last_index(), &record);
+    };
+    data_.join_file().Update(note).IgnoreError();
   }
 
   // This start replaces the note, so the file JOIN has to keep its revision until the rollback has passed that.
@@ -318,9 +331,15 @@ class Lobby {
         {{"data-dir", config_.data_dir}, {"other-data-dir", dir}});
   }
 
-  absl::Status Found() {
+  // The member `is_first` if its cluster does not exist yet.
+  absl::Status Found(bool is_first) {
     WarnOfPassedOverPath();
-    return Finish(data_.Create(std::nullopt));
+    const bool heeds_archive = is_first && !config_.archive_dir.empty() && !MayFormEmpty(config_);
+    KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Create(std::nullopt));
+    if (heeds_archive)
+      member.join_file->Update([](joining::Record& record) { BeginPause(absl::UnixEpoch(), 0, &record); })
+          .IgnoreError();
+    return Finish(std::move(member));
   }
 
   // The newcomer may be the last member that can find the one whose place it takes.
@@ -394,7 +413,7 @@ class Lobby {
     if (const Decision decision = Decide(situation, survey); decision.step != kFound) {
       KEEL_RETURN_IF_ERROR(Wait(situation, decision.reason, decision.cause));
     } else if (config_.restore_from.empty()) {
-      return Found();
+      return Found(/*is_first=*/true);
     } else {
       const absl::Status restored = RestoreFirstState(config_, RevisionLeftInArchives(found, survey), &gone_back_);
       if (restored.ok()) return absl::OkStatus();

@@ -116,6 +116,7 @@ joining::Standing Lookout::DescribeData() const {
   // Until its admission, the network has the hash of the initial state in place of a founding.
   if (!own.is_outside()) own.set_founding_id(parts_.network->founding_id());
   DescribeState(FactsOf(*data_.store), &own);
+  DescribeStarts(parts_.network->SeenStarts(), &own);
   DescribeRaft(parts_.member->node->status().core, &own);
   *own.mutable_ancestry() = data_.ancestry->Get();
   if (parts_.member->HasCaughtUp())

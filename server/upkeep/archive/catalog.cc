@@ -176,6 +176,11 @@ absl::Status CheckFiles(const Location& dir, Checked depth, const std::vector<Ar
 
 absl::StatusOr<Catalog> ScanArchive(const Location& dir, absl::FunctionRef<Checked(const FileName&)> depth) {
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, dir.List());
+  return ScanFiles(dir, names, depth);
+}
+
+absl::StatusOr<Catalog> ScanFiles(const Location& dir, const std::vector<std::string>& names,
+                                  absl::FunctionRef<Checked(const FileName&)> depth) {
   Catalog catalog{.dir = dir.name(), .has_identities = !dir.options().identities.empty()};
   std::vector<ArchiveFile> files;
   for (const std::string& text : names) {

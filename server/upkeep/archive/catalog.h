@@ -61,6 +61,9 @@ struct Catalog {
 // Reads each file as far as `depth` says, and notes damage in the file's entry. An error means that the directory or a
 // file cannot be read at all.
 absl::StatusOr<Catalog> ScanArchive(const Location& dir, absl::FunctionRef<Checked(const FileName&)> depth);
+// Does the same with the result of Location::List().
+absl::StatusOr<Catalog> ScanFiles(const Location& dir, const std::vector<std::string>& names,
+                                  absl::FunctionRef<Checked(const FileName&)> depth);
 
 // Checks `file` up to `depth`. Returns kNotFound if it is gone, and otherwise the errors of ScanArchive().
 absl::Status CheckFile(const Location& dir, Checked depth, ArchiveFile* file);

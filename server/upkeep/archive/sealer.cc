@@ -338,7 +338,7 @@ void Sealer::StartJob() {
   }
   // Schedules retention even if nothing expires, because it also detects a directory that has lost files.
   if (parts_.uploader->TakeDoubt()) pruned_at_ = absl::InfinitePast();
-  const bool expires = options_.retention > absl::ZeroDuration();
+  const bool expires = options_.retention > absl::ZeroDuration() && !options_.holds_retention();
   const bool is_due = retention_retry_.is_failing() || now - pruned_at_ >= RetentionPeriod(options_);
   if (!options_.dir.empty() && is_due && retention_retry_.IsDue(now)) {
     pruned_at_ = now;

@@ -69,8 +69,9 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/member/joining/join_file.cc",
       "server/member/member_tls.cc",
       "server/member/repair/repairer.cc",
-      "server/member/start/archived_run.cc",  // Files from the future show a wrong clock.
-      "server/member/start/found_data.cc",    // The time of a start is compared with those in the archive.
+      "server/member/start/archive_audit.cc",  // A pause is compared with the times in the archive.
+      "server/member/start/archived_run.cc",   // Files from the future show a wrong clock.
+      "server/member/start/found_data.cc",     // The time of a start is compared with those in the archive.
       "server/member/start/inquiry.cc",
       "server/member/start/lookout.cc",  // Two sides compare since when they serve.
       "server/member/start/rollback_keeper.cc",

@@ -568,6 +568,15 @@ class Examination {
                             Named(member)),
             "`keelctl archive status` lists the sides; stop the one to give up, and this ends a day later");
       }
+      if (const double revision = page.Sum("keel_archive_passed_over_revision"); revision > 0) {
+        Say(Severity::kProblem, "archive",
+            absl::StrFormat("%s has found writes in its archive that this cluster lacks, at least up to their revision "
+                            "%.0f, so no file expires",
+                            Named(member), revision),
+            "stop the clients, and restore the history with that revision in `keelctl archive status`; or give those "
+            "writes up: start this member once without --archive-dir, and restart the clients that hold locks or "
+            "watches (docs/outage.md, \"Older copies\")");
+      }
       constexpr char kLastBase[] = "keel_archive_last_base_timestamp_seconds";
       const bool has_only_failed =
           page.has(kLastBase) && page.Sum(kLastBase) == 0 && page.Sum("keel_archive_failures_total") > 0;

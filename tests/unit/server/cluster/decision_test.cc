@@ -267,11 +267,43 @@ TEST_F(DecisionTest, OlderCopiesOweOneRollbackOnlyIfTheirLaterEntriesAreGone) {
 }
 
 TEST_F(DecisionTest, ASlowArchiveDelaysOnlyAStartWithoutALeaderAndNotForLong) {
-  now_.reads_archive = true;
+  now_.own.set_reads_archive(true);
   EXPECT_EQ(Next(), kRun);
   now_.waited = 0;
   EXPECT_EQ(Next(), kWait);
   Answers(2).set_leads(true);
+  EXPECT_EQ(Next(), kRun);
+}
+
+TEST_F(DecisionTest, AStartingMemberWaitsForTheArchiveOfAnotherOne) {
+  now_.waited = 0;
+  Answers(2).set_reads_archive(true);
+  EXPECT_EQ(Next(), kWait);
+  now_.own.set_waits(false);
+  EXPECT_EQ(Next(), kRun);
+}
+
+TEST_F(DecisionTest, WhatOneArchiveShowsStopsTheOthersUnlessTheyHaveGoneOnThemselves) {
+  Answers(2);
+  Answers(3);
+  joining::Standing& archivist = Answers(4);
+  archivist.set_is_superseded(true);
+  EXPECT_EQ(Next(), kRun);  // A peer has told it, and so it may be the only one.
+  archivist.set_superseded_start(2);
+  EXPECT_TRUE(Decide(now_, survey_).witness.has_value());
+
+  joining::Standing& other = survey_.answers.front();
+  DescribeStarts({{.member_id = 4, .directory = {.id = 4, .starts = 2}}}, &other);
+  EXPECT_EQ(Next(), kWait);
+  DescribeStarts({{.member_id = 4, .directory = {.id = 4, .starts = 3}}}, &other);
+  EXPECT_EQ(Next(), kRun);
+  other = Sound(2);
+  other.set_rollback_index(11);
+  EXPECT_EQ(Next(), kRun);
+  other = Sound(2);
+  other.mutable_members()->DeleteSubrange(3, 1);
+  EXPECT_EQ(Next(), kWait);
+  other.set_membership_index(11);
   EXPECT_EQ(Next(), kRun);
 }
 

@@ -1,0 +1,88 @@
+#include "server/upkeep/archive/pause.h"
+
+#include <map>
+#include <set>
+#include <string>
+#include "base/status_macros.h"
+#include "server/upkeep/archive/file_facts.h"
+#include "server/upkeep/archive/own_files.h"
+
+namespace keel::server::archive {
+namespace {
+
+// Returns the sequence numbers at which a run of one directory's files begins or ends, or first passes a pause's entry.
+// Where a directory has used the same numbers twice, the count of files shows where one of the runs ends.
+std::set<uint64_t> FindTellingSequences(const NamesBySequence& names, const std::vector<Pause>& pauses) {
+  std::set<uint64_t> telling = {names.begin()->first};
+  for (const auto& [sequence, files] : names) {
+    const auto next = names.find(sequence + 1);
+    if (next == names.end() || next->second.size() < files.size()) telling.insert(sequence);
+  }
+  for (const Pause& pause : pauses) {
+    const auto is_beyond = [&pause](const FileName& name) { return name.last_index > pause.resumed.index; };
+    const auto first =
+        std::ranges::find_if(names, [&](const auto& each) { return std::ranges::any_of(each.second, is_beyond); });
+    if (first != names.end()) telling.insert(first->first);
+  }
+  return telling;
+}
+
+bool IsWithin(const ArchiveFile* file, const Pause& pause) {
+  return pause.from < EndTime(file) && EndTime(file) < pause.until;
+}
+
+bool IsByMember(const ArchiveFile* file, const Origin& own) {
+  return std::ranges::count(own.member_directories, file->name.directory_id) > 0;
+}
+
+bool IsLost(const ArchiveFile* file, const Origin& own, const Pause& pause) {
+  if (EndIndex(file) <= pause.resumed.index && MayPrecede(file->header.last.position, pause.resumed)) return false;
+  if (file->name.directory_id == own.directory_id || !IsByMember(file, own)) return IsWithin(file, pause);
+  // Another member's clock may be slow, so its files count only if a recovery has left this member out.
+  return EndTime(file) > pause.from && HasGoneOnWithout(file, own.directory_id, pause.resumed.revision);
+}
+
+// Returns true if the other cluster with these files has begun within the pause. Once the retention has removed its
+// first file, it may be an older one that shares the place, unless it has ended in the pause too.
+bool HasBegunWithin(const FileList& files, const Pause& pause) {
+  const auto [first, last] = std::ranges::minmax(files, {}, EndTime);
+  return IsWithin(first, pause) && (first->name.sequence == Progress().next_sequence || IsWithin(last, pause));
+}
+
+}  // namespace
+
+absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pause>& pauses) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> texts, dir.List());
+  std::map<uint64_t, NamesBySequence> directories;
+  for (const std::string& text : texts) {
+    if (const std::optional<FileName> name = FileName::Parse(text))
+      directories[name->directory_id][name->sequence].push_back(*name);
+  }
+  std::vector<std::string> telling;
+  for (const auto& [id, names] : directories) {
+    for (const uint64_t sequence : FindTellingSequences(names, pauses)) {
+      for (const FileName& name : names.at(sequence)) telling.push_back(name.ToString());
+    }
+  }
+  std::ranges::sort(telling);
+  return ScanFiles(dir, telling, [](const FileName&) { return Checked::kHeader; });
+}
+
+std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause) {
+  const auto is_own_cluster = [&own](const ArchiveFile* file) {
+    return IsByMember(file, own) || KnowsDirectory(file, own.directory_id);
+  };
+  FileList lost;
+  for (const History& history : catalog.histories) {
+    FileList files = UsableFilesOf(history);
+    if (std::ranges::any_of(files, is_own_cluster)) {
+      std::erase_if(files, [&](const ArchiveFile* file) { return !IsLost(file, own, pause); });
+    } else if (HighestRevisionOf(history) <= 1 || !HasBegunWithin(files, pause)) {
+      continue;
+    }
+    lost.insert(lost.end(), files.begin(), files.end());
+  }
+  return lost.empty() ? std::nullopt : std::optional(std::ranges::max(lost, {}, EndTime)->header.last);
+}
+
+}  // namespace keel::server::archive

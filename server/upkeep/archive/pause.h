@@ -1,0 +1,26 @@
+#pragma once
+
+// A read with a quorum sees every write that was committed before it began. So an archived write from before such a
+// read, and beyond its result, is one that the cluster has lost.
+
+#include <optional>
+#include <vector>
+#include "server/upkeep/archive/catalog.h"
+
+namespace keel::server::archive {
+
+// A time in which one member has not served. The times are by that member's clock.
+struct Pause {
+  absl::Time from;
+  absl::Time until;  // A read began at this time.
+  Position resumed;  // The member had this position after the read. The hash is not set.
+};
+
+// Lists the archive, and reads only the headers that FindLostWrites() needs for these pauses.
+absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pause>& pauses);
+
+// Returns the end of the latest file which shows that a copy, a recovery or another cluster has served in the pause, or
+// this very directory before it was set back. Returns nullopt if the cluster of `own` lacks nothing. It does no I/O.
+std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause);
+
+}  // namespace keel::server::archive

@@ -1,0 +1,221 @@
+"""Members that have served without the writes in their archive say so, and remove none of them (docs/outage.md)."""
+
+import glob
+import json
+import os
+import shutil
+
+from backups import restore_flags
+from harness import KEELCTL, b64, must, run, write
+from members import lose
+from older_copies_test import copy, without_notes
+from outage_test import OutageCase, kill
+
+FLAGS = "--archive-dir=archive", "--archive-interval=100ms"
+PASSED_OVER = "keel_archive_passed_over_revision"
+
+
+def take_archive_down():
+    os.rename("archive", "away")
+    write("archive", "")
+
+
+def unmount_archive():
+    os.rename("archive", "away")
+    os.mkdir("archive")
+
+
+def bring_archive_back(*members):
+    for member in members:
+        member.pause()
+    os.rename("archive", "hidden")
+    os.rename("away", "archive")
+    must("rm", "-r", "hidden")
+    for member in members:
+        member.resume()
+
+
+class ArchiveCase(OutageCase):
+    def archive(self, member, key, count=1):
+        """Returns the revision of the last write."""
+        for _ in range(count):
+            self.put(member, key)
+        revision = member.call("kv/range", key=b64(key))["header"]["revision"]
+        self.wait(lambda: member.metric("keel_archive_lag_seconds") == 0)
+        return int(revision)
+
+    def finds(self, revision, *members):
+        self.wait(lambda: all(member.metric(PASSED_OVER) == revision for member in members))
+        self.advice(f"has found writes in its archive that this cluster lacks, .* revision {revision},", *members)
+
+
+class LateArchiveTest(ArchiveCase):
+    def roll_back(self, members, hide):
+        """Starts the members on older machines after `hide`. Returns the last revision that they have lost."""
+        self.archive(members[0], "early")
+        self.assertTrue(all(self.has(member, "early") for member in members))
+        for member in members:
+            member.pause()
+        for member in members:
+            shutil.copytree(member.name, member.name + ".copy")
+        for member in members:
+            member.resume()
+        reached = self.archive(members[0], "kept", 10)
+        self.wait(lambda: all(self.has(each) and each.metric("keel_archive_lag_seconds") == 0 for each in members))
+        kill(*members)
+        hide()
+        self.launch(*without_notes(*members))
+        self.assertFalse(self.has(members[0]))
+        return reached
+
+    def test_older_machines_find_their_lost_writes_once_the_archive_is_back(self):
+        members = self.launch(*self.static(3, *FLAGS))
+        reached = self.roll_back(members, take_archive_down)
+        for _ in range(30):
+            self.put(members[0], "new")
+        kill(*members)
+        self.launch(*members)
+        bring_archive_back(*members)
+        self.finds(reached, *members)
+
+        kill(*members)
+        take_archive_down()
+        self.finds(reached, *self.launch(*members))
+        bring_archive_back(*members)
+        for member in members:
+            for flag in "--archive-dir=", FLAGS[0]:
+                member.stop()
+                member.set(flag)
+                self.launch(member)
+        self.assertEqual([member.metric(PASSED_OVER) for member in members], [0] * 3)
+        histories = json.loads(run(KEELCTL, "archive", "status", "archive", "-w", "json").stdout)["histories"]
+        (restored,) = self.static(1)
+        (lost,) = (each["id"] for each in histories if each.get("abandoned"))
+        must(KEELCTL, "restore", "--from=archive", f"--history={lost}", *restore_flags(restored))
+        self.assertTrue(self.has(*self.launch(restored)))
+
+    def test_the_retention_keeps_the_writes_behind_a_late_mount(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        a.set("--archive-base-interval=1s", "--archive-retention=2s")
+        reached = self.roll_back([a], unmount_archive)
+        lost = set(os.listdir("away"))
+        self.archive(a, "new", 30)
+        bring_archive_back(a)
+        self.finds(reached, a)
+        self.wait(lambda: self.put(a, "new") or len(glob.glob("archive/*.base")) > 6)
+        self.assertLessEqual({name for name in lost if not name.startswith(".")}, set(os.listdir("archive")))
+
+    def test_one_older_machine_of_a_sound_cluster_finds_nothing(self):
+        a, b, c = members = self.static(3)
+        a.set(*FLAGS, "--archive-base-interval=1s", "--archive-retention=1s")
+        self.archive(self.launch(*members)[0], "early")
+        copy(a)
+        self.archive(a, "kept", 10)
+        self.assertTrue(all(map(self.has, members)))
+        lose(a)
+        kill(b, c)
+        take_archive_down()
+        self.launch(*without_notes(a), b, c)
+        bring_archive_back(a)
+        first = sorted(glob.glob("archive/*.piece"))[-1]
+        self.wait(lambda: self.put(a, "new") or not os.path.exists(first))
+        self.assertEqual(a.metric(PASSED_OVER), 0)
+
+    def test_given_up_members_find_the_recovery_once_the_archive_is_back(self):
+        a, b, c = self.launch(*self.static(3, *FLAGS))
+        self.archive(a, "early")
+        kill(a, b, c)
+        a.set("--force-new-cluster")
+        reached = self.archive(*self.launch(a), "kept")
+        kill(a)
+        take_archive_down()
+        self.launch(b, c)
+        bring_archive_back(b, c)
+        self.finds(reached, b, c)
+
+    def test_former_and_emptied_members_find_the_other_cluster_once_the_archive_is_back(self):
+        old, new = (self.static(1, *FLAGS)[0] for _ in range(2))
+        self.archive(*self.launch(old), "early")
+        old.do("snapshot", "save", "backup")
+        kill(old)
+        must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(new))
+        reached = self.archive(*self.launch(new), "kept", 5)
+        lose(new)
+        without_notes(new)  # That gives it an empty directory.
+        unmount_archive()
+        self.launch(old, new)
+        bring_archive_back(old, new)
+        for member in old, new:
+            self.finds(reached, member)
+
+    def test_a_member_that_was_frozen_finds_the_writes_of_its_copy(self):
+        original, twin = (self.static(1, *FLAGS)[0] for _ in range(2))
+        self.archive(*self.launch(original), "early")
+        original.pause()
+        shutil.copytree(original.name, twin.name)
+        reached = self.archive(*self.launch(twin), "kept", 5)
+        pieces = len(glob.glob("archive/*.piece"))
+        self.wait(lambda: len(glob.glob("archive/*.piece")) > pieces + 30)  # A shorter pause is an election.
+        kill(twin)
+        original.resume()
+        self.finds(reached, original)
+
+
+class PartlyArchivingTest(ArchiveCase):
+    def three_with_one_archive(self):
+        members = self.static(3)
+        members[2].set(*FLAGS)
+        return members
+
+    def restore_elsewhere(self):
+        """Returns stopped members of which the last one archives, after a restored cluster has taken their place."""
+        members, (restored,) = self.three_with_one_archive(), self.static(1, *FLAGS)
+        self.archive(self.launch(*members)[2], "early")
+        members[0].do("snapshot", "save", "backup")
+        kill(*members)
+        must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(restored))
+        self.reached = self.archive(*self.launch(restored), "kept")
+        kill(restored)
+        return members
+
+    def test_the_others_wait_for_the_restore_that_one_archive_shows(self):
+        a, b, c = members = self.restore_elsewhere()
+        c.launch()
+        self.says(c, "has another cluster, a recovery or a restore")
+        for member in a, b:
+            member.launch()
+        self.advice(f"(?s)of ({a.name}|{b.name}) is an older copy.* once without --archive-dir.* restore the --archive-dir", *members)
+        kill(c)
+        c.set("--archive-dir=")
+        c.launch()
+        self.assertFalse(self.has(a))
+
+    def test_the_member_that_archives_warns_if_the_others_have_begun_without_it(self):
+        a, b, c = self.restore_elsewhere()
+        self.launch(a, b)
+        self.finds(self.reached, *self.launch(c))
+
+    def test_the_original_of_a_moved_member_stops_nobody(self):
+        (a, b, c), (twin,) = self.three_with_one_archive(), self.static(1, *FLAGS, "--initial-cluster-state=existing")
+        self.archive(self.launch(a, b, c)[2], "early")
+        c.stop()
+        shutil.copytree(c.name, c.name + ".copy")
+        twin.set(f"--data-dir={c.name}.copy", f"--name={c.name}", f"--initial-cluster={c.name}={twin.peer_url}")
+        self.archive(*self.launch(twin), "kept")
+        for member in twin, a, b:
+            member.stop()
+        c.launch()
+        self.says(c, "if that was a rehearsal")
+        self.assertTrue(all(map(self.has, self.launch(a, b))))
+
+    def test_the_only_voter_waits_for_a_member_that_has_followed_its_copy(self):
+        (original,), (twin,), (added,) = self.static(1, *FLAGS), self.static(1), self.static(1, *FLAGS)
+        self.archive(*self.launch(original), "early")
+        original.stop()
+        shutil.copytree(original.name, twin.name)
+        self.launch(twin)[0].do("member", "add", added.name, f"--peer-urls={added.peer_url}")
+        added.set(f"--initial-cluster={twin.name}={twin.peer_url},{added.name}={added.peer_url}", "--initial-cluster-state=existing")
+        self.archive(*self.launch(added), "kept", 3)
+        kill(added, twin)
+        original.launch()
+        self.says(original, "has files of a copy of this directory")

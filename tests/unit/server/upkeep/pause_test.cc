@@ -1,0 +1,64 @@
+#include "server/upkeep/archive/pause.h"
+
+#include <gtest/gtest.h>
+
+namespace keel::server::archive {
+namespace {
+
+// The member has paused from second 100 to second 200, and has gone on with entry 12 of term 3 and revision 5.
+class PauseTest : public ::testing::Test {
+ protected:
+  static constexpr uint64_t kOwn = 1;
+  static constexpr uint64_t kFellow = 2;
+  static constexpr uint64_t kStranger = 3;
+
+  static ArchiveFile File(uint64_t directory, int second, Position position, std::vector<uint64_t> members,
+                          uint64_t sequence = 1) {
+    const FileHeader header{.origin = {.directory_id = directory, .member_directories = std::move(members)},
+                            .sequence = sequence,
+                            .last = {position, absl::FromUnixSeconds(second)}};
+    return {.name = FileName::Of(header), .checked = Checked::kHeader, .header = header};
+  }
+  // Returns the lost revision that these files of one cluster show, or zero.
+  static int64_t Lost(std::vector<ArchiveFile> files) {
+    const Origin own{.directory_id = kOwn, .member_directories = {kOwn, kFellow}};
+    const Pause pause{absl::FromUnixSeconds(100), absl::FromUnixSeconds(200), {12, 3, 5}};
+    return FindLostWrites({.histories = {{.files = std::move(files)}}}, own, pause)
+        .value_or(Moment())
+        .position.revision;
+  }
+};
+
+TEST_F(PauseTest, AnyFileOfTheDirectoryFromThePauseMustPrecedeTheRead) {
+  for (const Position& lost : {Position{13, 2, 4}, Position{11, 4, 4}, Position{11, 2, 6}}) {
+    EXPECT_EQ(Lost({File(kOwn, 150, lost, {kOwn})}), lost.revision);
+    EXPECT_EQ(Lost({File(kOwn, 100, lost, {kOwn}), File(kOwn, 200, lost, {kOwn})}), 0);
+  }
+  EXPECT_EQ(Lost({File(kOwn, 150, {12, 3, 5}, {kOwn})}), 0);
+}
+
+TEST_F(PauseTest, AFellowsFileCountsOnlyAfterARecovery) {
+  EXPECT_EQ(Lost({File(kFellow, 150, {20, 3, 9}, {kOwn, kFellow})}), 0);
+  EXPECT_EQ(Lost({File(kFellow, 300, {20, 3, 9'000'000}, {kFellow})}), 9'000'000);
+  EXPECT_EQ(Lost({File(kFellow, 50, {20, 3, 9'000'000}, {kFellow})}), 0);
+}
+
+TEST_F(PauseTest, AMemberThatOnlyACopyHasAddedCounts) {
+  EXPECT_EQ(Lost({File(kStranger, 150, {20, 3, 9}, {kOwn, kStranger})}), 9);
+  EXPECT_EQ(Lost({File(kStranger, 150, {10, 2, 4}, {kOwn, kStranger})}), 0);
+}
+
+TEST_F(PauseTest, AnotherClusterCountsIfItHasBegunInThePauseAndHasData) {
+  const auto cluster = [](int first, uint64_t sequence, int last, int64_t revision) {
+    return Lost({File(kStranger, first, {1, 1, 1}, {}, sequence), File(kStranger, last, {3, 1, revision}, {}, 99)});
+  };
+  EXPECT_EQ(cluster(150, 1, 300, 2), 2);
+  EXPECT_EQ(cluster(150, 1, 300, 1), 0);
+  EXPECT_EQ(cluster(50, 1, 150, 2), 0);
+  EXPECT_EQ(cluster(250, 1, 300, 2), 0);
+  EXPECT_EQ(cluster(150, 50, 300, 2), 0);  // Its retention may have removed earlier files.
+  EXPECT_EQ(cluster(150, 50, 160, 2), 2);
+}
+
+}  // namespace
+}  // namespace keel::server::archive
