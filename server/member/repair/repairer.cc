@@ -75,7 +75,7 @@ void Repairer::AddMetrics() {
   Metrics& metrics = *member_->metrics;
   metrics.AddSeries({.name = "keel_member_damaged",
                      .help = "1 from the moment this member finds damage in its data until it has been repaired.",
-                     .value = [this] { return Health().ok() ? 0.0 : 1.0; }});
+                     .value = [this] { return Health().ok() && !data_.damage.keeps_damaged_state ? 0.0 : 1.0; }});
   metrics.AddSeries({.name = "keel_member_files_unusable",
                      .help = "1 while this running member cannot open its files, as for lack of rights.",
                      .value = [this] { return has_unusable_files_ ? 1.0 : 0.0; }});

@@ -322,6 +322,7 @@ TEST_F(RepairTest, ASingleMemberWithADamagedTableKeepsItsSoundKeysReadable) {
   AcceptLoss(0);
   Start(0);
   WaitHealthy();
+  EXPECT_THAT(Keelctl("doctor").out, testing::HasSubstr("has damaged data"));
   EXPECT_EQ(Count(0, "k2"), 11);
 }
 
