@@ -192,7 +192,9 @@ void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
     if (aside.index != 0 && aside.index >= std::max(holder->log_start(), holder->resumes_after()))
       absl::StrAppend(&way->advice, "; `keelctl snapshot restore` takes ", aside.source, " of ", aside.member,
                       " as such a backup");
-    way->advice += ". Only if that fails, ";
+    // Such a restore succeeds with the entries before the damage, and a damaged state may have far more.
+    absl::StrAppend(&way->advice, ". Only if that fails, ",
+                    MayResume(*holder) ? "or if it warns of later entries and the next step keeps more, " : "");
   }
   if (holder != nullptr || aside.index == 0) AdviseDamagedState(fellows, holder, way);
   if (aside.index == 0) return;

@@ -236,8 +236,10 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     ChooseMember(*best, fellows, way);
     if (fellows.RestoredBeyond(0) != nullptr)
       way->advice += "stop the restored members, move their directories away, and ";
-    absl::StrAppend(&way->finding, "; of the members that answer, ", best->name(), " has the newest log (term ",
-                    best->last_term(), ", entry ", best->last_index(), ")",
+    const bool is_longest =
+        fellows.Newest([best](const auto& each) { return LogEnd(each) > LogEnd(*best); }) == nullptr;
+    absl::StrAppend(&way->finding, "; of the members that answer", is_longest ? "" : " and could go on", ", ",
+                    best->name(), " has the newest log (term ", best->last_term(), ", entry ", best->last_index(), ")",
                     valid < best->last_index() ? absl::StrCat(", which is valid at most up to entry ", valid) : "");
     if (archivist.archived_index() <= valid) {
       const bool suffices =
@@ -268,8 +270,11 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     absl::StrAppend(&way->advice,
                     ". First copy any archive/*.piece of the data directories into the archive; if they are encrypted, "
                     "only those of the member whose key the restore has");
-    if (best != nullptr)
-      absl::StrAppend(&way->advice, ". Only if the archive is unusable, ", CommandOf(*way, token_file));
+    if (best != nullptr) {
+      absl::StrAppend(&way->advice,
+                      ". If files are damaged, the restore says how far it can go. Only if it ends before entry ",
+                      valid, ", ", CommandOf(*way, token_file), ". That loses any write after that entry");
+    }
   }
   way->step = WayOut::Step::kRestore;
   way->token.clear();

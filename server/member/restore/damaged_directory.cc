@@ -120,7 +120,10 @@ std::string NameAffectedKeys(const storage::SalvageLoss& loss, std::set<std::str
   std::vector<std::string> names;
   names.reserve(keys.size());
   for (const std::string& key : keys) names.push_back(absl::Utf8SafeCHexEscape(key));
-  return "; among the affected keys are " + JoinFirstOf(std::move(names));
+  const bool omits_lost = !loss.revisions.empty() && loss.missing_keys.empty() && loss.older_keys.empty();
+  return absl::StrCat(omits_lost ? "; no source names the keys of those revisions, but further keys to check are "
+                                 : "; among the affected keys are ",
+                      JoinFirstOf(std::move(names)));
 }
 
 }  // namespace

@@ -25,9 +25,11 @@ absl::Status CheckSegments(const FormerLog& log, const storage::Keyring& keys) {
     const std::string id = storage::KeyIdOf(path, storage::ReadHead(*file).value_or("")).value_or("");
     if (!id.empty() && keys.Find(id) == nullptr)
       return UnusableLog(
-          log, absl::StrCat("is encrypted with the key ", id,
-                            keys.empty() ? "; give it with --encryption-key-file"
-                                         : "; give that one with --encryption-key-file, or leave this log out"));
+          log,
+          absl::StrCat("is encrypted with the key ", id,
+                       keys.empty() ? "; give it with --encryption-key-file"
+                                    : "; add that one with --encryption-old-key-file. Leaving this log out loses the "
+                                      "writes that only it has"));
   }
   return absl::OkStatus();
 }

@@ -155,7 +155,8 @@ absl::StatusOr<std::string> WhyLogMayHaveMore(const RestoreOptions& options, con
   const std::string& name = read.source->given;
   if (RankOfLog(read) > RankOfRun(best)) {
     return absl::StrCat(name, " has later entries behind damage or a gap, which need a backup that reaches entry ",
-                        read.salvage.resumes_after.value());
+                        read.salvage.resumes_after.value(),
+                        "; a restore from a member's directory may keep more, even if its state is damaged");
   }
   storage::Disk& disk = storage::Disk::Real();
   KEEL_ASSIGN_OR_RETURN(const auto vote, storage::VoteFile(&disk, name + "/" + storage::kVoteName).Read());

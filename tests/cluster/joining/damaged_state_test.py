@@ -7,7 +7,7 @@ import random
 import shutil
 
 from harness import KEELCTL, b64, must, write
-from outage_test import OutageCase, kill
+from outage_test import OutageCase, kill, spoil_log
 from with_log_test import restore
 
 KEYS = [f"k{number}" for number in range(9)]
@@ -101,6 +101,17 @@ class DamagedStateTest(OutageCase):
             said = restore(member, "snapshot", "restore", a.name, f"--fill-from={b.name}", log=c.name)
             self.assertIn("all keys are restored", said)
         self.assertEqual([self.wrong_keys(member) for member in self.launch(*members)], [[], [], []])
+
+    def test_a_log_that_ends_at_damage_does_not_hide_the_damaged_state(self):
+        a, b, _ = members = self.fill(3)
+        self.crash(*members)
+        for member, key in (a, "k1"), (b, "k4"):
+            spoil_value(member, key)
+            spoil_log(member, value_of("k0")[:50])
+            member.launch()
+        self.advice("or if it warns of later entries and the next step keeps more, run `keelctl snapshot restore` on", a, b)
+        kill(a, b)
+        self.assertIn("a member's directory may keep more", restore(a, "restore", log=a.name))
 
     def test_an_old_backup_fills_an_encrypted_state(self):
         write("key", b64(os.urandom(32)))
@@ -248,6 +259,7 @@ class DamagedStateTest(OutageCase):
         c.stop()
         self.crash(a, b)
         flags = f"--encryption-key-file={c.name}.key", f"--encryption-old-key-file={a.name}.key", f"--fill-from={a.name}"
+        self.assertIn("add that one with --encryption-old-key-file", salvage(c, flags[0], log=a.name))
         self.assertIn("reaches further than the result", salvage(c, *flags))
         self.assertIn("restored 2 keys", salvage(c, *flags, log=a.name))
 
