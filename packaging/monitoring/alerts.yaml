@@ -194,7 +194,7 @@ groups:
           summary: Two sides of {{ $labels.job }} have written into the archive of {{ $labels.instance }}.
           description: Copies or given-up members may be serving. `keelctl archive status` lists the sides.
       - alert: KeelArchivePassedOver
-        expr: keel_archive_passed_over_revision{job=~".*keel.*"} > 0
+        expr: keel_archive_passed_over_info{job=~".*keel.*"} > 0
         labels: {severity: critical}
         annotations:
           summary: The archive of {{ $labels.instance }} has writes that {{ $labels.job }} lacks.

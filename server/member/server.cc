@@ -402,7 +402,7 @@ class ServerImpl final : public Server {
                             const std::vector<storage::MemberRecord>& members) { MembersAppended(index, members); },
          .applied = [this] { MembersApplied(); }});
     applier_->SetLeadershipListener([this](raft::Role role, raft::Term term, raft::MemberId leader) {
-      if (role == raft::Role::kLeader) data_.ancestry->NoteLeader(term, data_.process, "").IgnoreError();
+      if (role == raft::Role::kLeader) data_.ancestry->NoteElection(term, data_.process);
       LeadershipChanged(role, leader);
     });
   }

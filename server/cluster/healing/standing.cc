@@ -85,6 +85,7 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
     CutAncestry(standing->last_index(), standing->mutable_ancestry());
   if (record.has_recovery()) *standing->mutable_recovery() = record.recovery();
   *standing->mutable_known_urls() = record.known_urls();
+  *standing->mutable_served_without() = record.served_without();
   for (const uint64_t former : record.former_foundings()) {
     if (former != standing->founding_id() && !absl::c_linear_search(standing->former_foundings(), former))
       standing->add_former_foundings(former);
@@ -322,26 +323,28 @@ bool Fellows::MayExplainLoss() const {
          }) != nullptr;
 }
 
-// Returns true if the archive has shown that the cluster has gone on without `archivist`, and that holds for the others
-// too. It does not if they have gone on themselves: with a copy of its directory, without it, or with a rollback.
-bool Fellows::IsLeftBehindWith(const Standing& archivist) const {
-  const auto has_gone_on = [&archivist](const Standing& member) {
-    if (member.rollback_index() > archivist.last_index()) return true;
-    const auto listed = std::ranges::find(member.members(), archivist.member_id(), &Standing::Member::id);
-    return listed != member.members().end() ? listed->starts() > archivist.superseded_start()
-                                            : member.membership_index() > archivist.last_index();
-  };
-  return archivist.superseded_start() != 0 && !archivist.is_outside() && Newest(has_gone_on) == nullptr;
+// Returns true if others have served since the last run of `archivist`: while it was away, with a copy of its
+// directory, after its removal or after a rollback. What its archive shows of that time then need not hold for them.
+bool Fellows::HaveGoneOnWithout(const Standing& archivist) const {
+  return Newest([&archivist](const Standing& member) {
+           if (member.rollback_index() > archivist.last_index() ||
+               absl::c_linear_search(member.served_without(), archivist.member_id()))
+             return true;
+           const auto listed = std::ranges::find(member.members(), archivist.member_id(), &Standing::Member::id);
+           if (listed == member.members().end()) return member.membership_index() > archivist.last_index();
+           return archivist.superseded_start() != 0 && listed->starts() > archivist.superseded_start();
+         }) != nullptr;
 }
 
 const Standing* Fellows::ArchivistOfLoss() const {
   const Standing* const best = Newest(CanVote);
   if (best == nullptr || MayExplainLoss()) return nullptr;
   return Newest([this, best, held = LastValidIndex(*best)](const Standing& member) {
-    if (member.founding_id() != best->founding_id()) return false;
-    if (IsLeftBehindWith(member)) return true;
-    return member.is_set_back() && member.forgotten_index() > held && best->rollback_index() <= member.last_index() &&
-           (member.archived_index() > held || member.awaits_archive());
+    const bool has_forgotten = member.is_set_back() && member.forgotten_index() > held &&
+                               (member.archived_index() > held || member.awaits_archive());
+    const bool has_successor = member.superseded_start() != 0 && !member.is_outside();
+    return (has_forgotten || has_successor) && member.founding_id() == best->founding_id() &&
+           !HaveGoneOnWithout(member);
   });
 }
 
@@ -366,7 +369,7 @@ const Standing* Fellows::BestVoter() const {
 }
 
 bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const {
-  if (member.superseded_start() != 0 && (IsLeftBehindWith(member) || CanVote(best))) return IsLeftBehindWith(member);
+  if (member.superseded_start() != 0 && !member.is_outside()) return !HaveGoneOnWithout(member);
   const uint64_t held = LastValidIndex(best);
   if (std::max(member.archived_index(), member.later_state_index()) > held || member.archive_has_later_history())
     return true;

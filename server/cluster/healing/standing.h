@@ -139,7 +139,7 @@ class Fellows {
 
  private:
   bool MayExplainLoss() const;
-  bool IsLeftBehindWith(const joining::Standing& archivist) const;
+  bool HaveGoneOnWithout(const joining::Standing& archivist) const;
   bool MayTestify(const joining::Standing& member) const;
   bool MayLeadToMore(const joining::Standing& member, const joining::Standing& best) const;
   const joining::Standing* BestVoter() const;

@@ -79,6 +79,8 @@ void ExtendAncestry(const Ancestry::Term& term, Ancestry* ancestry) {
   known.set_first_index(std::min(known.first_index(), term.first_index()));
   known.set_last_index(std::max(known.last_index(), term.last_index()));
   if (term.leader_process() != 0) known.set_leader_process(term.leader_process());
+  if (term.began_at() != 0 && (known.began_at() == 0 || term.began_at() < known.began_at()))
+    known.set_began_at(term.began_at());
   if (terms.size() <= kAncestryTermsMax) return;
   terms.DeleteSubrange(0, terms.size() - kAncestryTermsMax);
   ancestry->set_is_truncated(true);
@@ -103,6 +105,25 @@ std::optional<uint64_t> FindFork(const Ancestry& a, const Ancestry& b) {
   std::optional<uint64_t> fork;
   for (const Ancestry::Term& term : a.terms()) fork = LowerFork(fork, FindConflict(term, b));
   return fork;
+}
+
+bool RulesOut(const Ancestry& ancestry, raft::EntryId entry, absl::Time committed_by) {
+  Ancestry::Term term;
+  term.set_term(entry.term.value());
+  term.set_first_index(entry.index.value());
+  term.set_last_index(entry.index.value());
+  const auto began_later = [&](const Ancestry::Term& each) {
+    return each.term() <= term.term() && absl::FromUnixMicros(each.began_at()) > committed_by;
+  };
+  return FindConflict(term, ancestry).has_value() || std::ranges::any_of(ancestry.terms(), began_later);
+}
+
+absl::Time FirstElectionAfter(const Ancestry& ancestry, absl::Time time) {
+  absl::Time first = absl::InfiniteFuture();
+  for (const Ancestry::Term& term : ancestry.terms()) {
+    if (const absl::Time began = absl::FromUnixMicros(term.began_at()); began > time) first = std::min(first, began);
+  }
+  return first;
 }
 
 bool IsTooOldToCompare(const Ancestry& earlier, const Ancestry& later) {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include "absl/time/time.h"
 #include "proto/joining.pb.h"
 #include "raft/core.h"
 
@@ -36,6 +37,13 @@ void CutAncestry(uint64_t last_index, joining::Ancestry* ancestry);
 
 // Returns the lowest index at which the two are known to have different entries, or nullopt.
 std::optional<uint64_t> FindFork(const joining::Ancestry& a, const joining::Ancestry& b);
+
+// Returns true if an entry that was committed by that time is not one of the ancestry's. Both sides of a fork may use
+// the same term, which only the times then tell apart.
+bool RulesOut(const joining::Ancestry& ancestry, raft::EntryId entry, absl::Time committed_by);
+
+// Returns when the first term after `time` has begun, or the infinite future.
+absl::Time FirstElectionAfter(const joining::Ancestry& ancestry, absl::Time time);
 
 // Returns true if `later` has dropped all the terms that `earlier` knows, so that a fork would not show.
 bool IsTooOldToCompare(const joining::Ancestry& earlier, const joining::Ancestry& later);

@@ -1,6 +1,7 @@
 #include "server/cluster/peer/live_ancestry.h"
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 
 namespace keel::server {
 
@@ -15,7 +16,15 @@ absl::Status LiveAncestry::NoteLeader(raft::Term term, uint64_t process, const s
   led_term_ = term;
   leader_process_ = process;
   leaders_ancestry_ = its_ancestry;
+  // The term may be old. Only a leader that sends its ancestry corrects the time then.
+  led_since_ = its_ancestry.empty() ? 0 : absl::ToUnixMicros(absl::Now());
   return absl::OkStatus();
+}
+
+void LiveAncestry::NoteElection(raft::Term term, uint64_t process) {
+  NoteLeader(term, process, "").IgnoreError();
+  absl::MutexLock lock(&mu_);
+  if (term == led_term_) led_since_ = absl::ToUnixMicros(absl::Now());
 }
 
 void LiveAncestry::NoteCommitted(raft::Index first, raft::EntryId last) {
@@ -24,7 +33,10 @@ void LiveAncestry::NoteCommitted(raft::Index first, raft::EntryId last) {
   term.set_first_index(first.value());
   term.set_last_index(last.index.value());
   absl::MutexLock lock(&mu_);
-  if (last.term == led_term_) term.set_leader_process(leader_process_);
+  if (last.term == led_term_) {
+    term.set_leader_process(leader_process_);
+    term.set_began_at(led_since_);
+  }
   ExtendAncestry(term, &ancestry_);
   if (last.term != led_term_ || leaders_ancestry_.empty()) return;
   // A member that commits a leader's own entry shares that leader's past, also the part that came in a snapshot.

@@ -17,6 +17,8 @@ class LiveAncestry {
   // Notes which process leads a term, and the encoded ancestry of its hello. Fails if this member has committed
   // another's entries of that term.
   absl::Status NoteLeader(raft::Term term, uint64_t process, const std::string& its_ancestry);
+  // Does the same for this member's own election.
+  void NoteElection(raft::Term term, uint64_t process);
   // Notes that the entries from `first` to `last` are committed. They have one term.
   void NoteCommitted(raft::Index first, raft::EntryId last);
 
@@ -29,6 +31,7 @@ class LiveAncestry {
   joining::Ancestry ancestry_ ABSL_GUARDED_BY(mu_);
   raft::Term led_term_ ABSL_GUARDED_BY(mu_);  // The newest term with a known leader.
   uint64_t leader_process_ ABSL_GUARDED_BY(mu_) = 0;
+  int64_t led_since_ ABSL_GUARDED_BY(mu_) = 0;         // As Ancestry.Term.began_at.
   std::string leaders_ancestry_ ABSL_GUARDED_BY(mu_);  // Empty once it has been inherited.
 };
 

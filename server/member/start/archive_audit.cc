@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 #include <vector>
+#include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/log.h"
 #include "server/cluster/healing/decision.h"
@@ -30,6 +31,12 @@ bool IsPaused(const joining::Record& record) {
 archive::Pause PauseOf(const joining::Pause& pause) {
   return {absl::FromUnixMicros(pause.from()), absl::FromUnixMicros(pause.until()),
           archive::Position{pause.index(), pause.term(), pause.revision()}};
+}
+
+Metrics::Labels LabelsOf(const joining::Record& record) {
+  if (!record.has_passed_over()) return {};
+  return {{"revision", absl::StrCat(record.passed_over().revision())},
+          {"archived_by", archive::TimeText(absl::FromUnixMicros(record.passed_over().archived_by()))}};
 }
 
 void ErasePauses(joining::Record* record, absl::FunctionRef<bool(const joining::Pause&)> test) {
@@ -68,10 +75,10 @@ ArchiveAudit::ArchiveAudit(const Config* config, const Bootstrapped* data)
 
 void ArchiveAudit::Start(const Member* member) {
   member_ = member;
-  member_->metrics->AddSeries(
-      {.name = "keel_archive_passed_over_revision",
-       .help = "A revision in --archive-dir whose writes this cluster lacks without your consent; 0: none is known.",
-       .value = [file = data_.join_file] { return static_cast<double>(file->record().passed_over().revision()); }});
+  member_->metrics->AddInfo("keel_archive_passed_over_info",
+                            "1 if --archive-dir has writes that this cluster has lost without your consent. The labels "
+                            "have one of their revisions, and the value for `keelctl restore --archived-by`.",
+                            [file = data_.join_file] { return LabelsOf(file->record()); });
   job_.Start();
 }
 
@@ -102,12 +109,10 @@ absl::Duration ArchiveAudit::Step() {
     Look(record);
   }
   if (record.has_passed_over() && !std::exchange(has_warned_, true)) {
+    Metrics::Labels labels = LabelsOf(record);
     KEEL_LOG_ERROR(
-        "the archive has writes that this cluster lacks, so no file expires; restore them, or start this member once "
-        "without --archive-dir to give them up (docs/outage.md, \"Older copies\")",
-        {{"dir", config_.archive_dir},
-         {"revision", record.passed_over().revision()},
-         {"archived", archive::TimeText(absl::FromUnixMicros(record.passed_over().time()))}});
+        "the archive has writes that this cluster lacks, so no file expires; run `keelctl doctor`",
+        {{"dir", config_.archive_dir}, {"revision", labels["revision"]}, {"archived-by", labels["archived_by"]}});
   }
   absl::MutexLock lock(&mu_);
   const joining::Record current = data_.join_file->record();
@@ -136,7 +141,6 @@ void ArchiveAudit::ReadWithQuorum(absl::Time now) {
     } else {
       is_reading_ = false;
     }
-    // Each write that comes before the next read can hide a lost one.
     if (status.ok() || absl::IsDeadlineExceeded(status)) job_.Wake();
   });
 }
@@ -186,26 +190,32 @@ void ArchiveAudit::Look(const joining::Record& record) {
 void ArchiveAudit::Conclude(const joining::Record& record, const absl::StatusOr<archive::Catalog>& catalog) {
   if (!catalog.ok()) return;
   const archive::Origin own = OwnOrigin();
-  joining::PassedOver passed;
+  const joining::Ancestry ancestry = data_.ancestry->Get();
+  const auto lacks = [&ancestry](const archive::Position& entry, absl::Time committed_by) {
+    return RulesOut(ancestry, {raft::Term(entry.term), raft::Index(entry.index)}, committed_by);
+  };
+  std::optional<joining::PassedOver> passed;
   for (const joining::Pause& pause : record.pauses()) {
     archive::Catalog relevant = *catalog;
     // Clusters with other flags may share the place, as they may at a founding whose archive can be read.
     if (pause.from() == 0 && config_.join.empty())
       std::erase_if(relevant.histories, [&own](const auto& history) { return history.cluster_id != own.cluster_id; });
-    const std::optional<archive::Moment> lost = FindLostWrites(relevant, own, PauseOf(pause));
+    const std::optional<archive::Moment> lost = FindLostWrites(relevant, own, PauseOf(pause), lacks);
     if (!lost.has_value()) continue;
-    passed.set_revision(lost->position.revision);
-    passed.set_time(absl::ToUnixMicros(lost->time));
-    passed.set_held_index(pause.held_index());
+    // Other members may have archived further writes of that side, and may have served before this one.
+    const absl::Time resumed = std::min(PauseOf(pause).until, FirstElectionAfter(ancestry, lost->time));
+    passed.emplace().set_revision(lost->position.revision);
+    passed->set_archived_by(absl::ToUnixMicros(std::max(lost->time, resumed)));
+    passed->set_held_index(pause.held_index());
   }
   const int64_t settled_until = archive::Location(config_.archive_dir).is_bucket()
                                     ? record.pauses().rbegin()->until()
                                     : absl::ToUnixMicros(absl::Now() - kMountAwaitedFor);
   const auto conclude = [&](joining::Record& current) {
     ErasePauses(&current, [&](const joining::Pause& pause) {
-      return passed.time() != 0 || (pause.until() != 0 && pause.until() <= settled_until);
+      return passed.has_value() || (pause.until() != 0 && pause.until() <= settled_until);
     });
-    if (passed.time() != 0) *current.mutable_passed_over() = passed;
+    if (passed.has_value()) *current.mutable_passed_over() = *passed;
   };
   data_.join_file->Update(conclude).IgnoreError();  // The next look finds the same.
 }

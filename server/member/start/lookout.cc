@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 #include "absl/time/clock.h"
 #include "server/cluster/healing/known_urls.h"
 #include "server/cluster/healing/turns.h"
@@ -87,7 +88,9 @@ void Lookout::Stop() {
   // A name server that does not answer can hold a survey for seconds, so the member stops this part after its handover.
   job_.Stop();
   donor_.Withdraw();
-  NoteLeader(parts_.member->node->leader() != raft::kNobody);
+  const bool has_leader = parts_.member->node->leader() != raft::kNobody;
+  NoteLeader(has_leader);
+  if (has_leader) NoteAbsentMembers(Clock::Real().Now());
   NoteProgress(config_, data_.identity, *data_.store);
 }
 
@@ -180,6 +183,7 @@ absl::Duration Lookout::Step() {
   if (parts_.member->node->leader() != raft::kNobody) {
     led_at_ = now;
     NoteLeader(true);
+    NoteAbsentMembers(now);
     inquiry_.Rest();
     if (now - surveyed_at_ <= SurveyInterval()) return kLookoutPoll;
   }
@@ -262,6 +266,22 @@ void Lookout::NoteMembers() {
   KEEL_LOG_WARN(
       "the flags of this member describe a cluster of one, which it would found again on a new host while the others "
       "are down; add --initial-cluster-state=existing");
+}
+
+// Members that are stopped together do not count as absent. A write that fails is repeated at the next call.
+void Lookout::NoteAbsentMembers(absl::Time now) {
+  const std::map<uint64_t, absl::Time> before = std::exchange(connected_at_, {});
+  std::vector<uint64_t> absent;
+  for (const storage::MemberRecord& member : data_.store->members()) {
+    absl::Time seen = before.contains(member.id) ? before.at(member.id) : absl::InfinitePast();
+    if (IsConnected(member.id)) seen = now;
+    connected_at_[member.id] = seen;
+    if (now - seen > kPatienceTimeouts * absl::Milliseconds(config_.election_ms)) absent.push_back(member.id);
+  }
+  const auto note = [&absent](joining::Record& record) {
+    record.mutable_served_without()->Assign(absent.begin(), absent.end());
+  };
+  data_.join_file->Update(note).IgnoreError();
 }
 
 // The look is anonymous, and stops neither side: the retired hosts may have started first.

@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <string>
 #include <tuple>
 #include "absl/synchronization/mutex.h"
@@ -55,6 +56,8 @@ class Lookout {
   // Returns true if this member's flags would let it found a second cluster alone, should it lose its directory.
   bool CouldFoundAlone() const;
   void NoteMembers();
+  // Keeps Record.served_without up to date. The member has a leader.
+  void NoteAbsentMembers(absl::Time now);
   void LookForSecondLeader();
   void NoteLeader(bool is_there);
   // Returns true if the leader is an older copy. The member then restarts.
@@ -87,6 +90,7 @@ class Lookout {
   absl::Time led_at_;                                   // When the member last had a leader, or started.
   std::tuple<bool, uint64_t, size_t> noted_milestone_;  // Catching up, a rollback and a new member are noted at once.
   absl::Time noted_at_;
+  std::map<uint64_t, absl::Time> connected_at_;  // When each member was last connected.
   bool is_in_outage_ = true;  // The current recovery token may have been advised.
   bool stands_back_ = false;  // As in TurnStep.
   bool has_warned_of_flags_ = false;

@@ -94,7 +94,8 @@ int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, int64_t r
     std::erase_if(files, [&](auto* file) { return !is_other && !HasGoneOnWithout(file, directory_id, revision); });
     if (files.empty()) continue;
     const auto [first, last] = std::ranges::minmax(files, {}, EndTime);
-    if (served < EndTime(first) && EndTime(last) <= now + kClockSkewMax) reached = std::max(reached, EndRevision(last));
+    const absl::Time began = is_other ? BeginTime(first) : EndTime(first);
+    if (served < began && EndTime(last) <= now + kClockSkewMax) reached = std::max(reached, EndRevision(last));
   }
   return reached;
 }

@@ -27,6 +27,9 @@ inline absl::Time ServedTime(const ArchiveFile* file) {
   return EndTime(file) - std::max(file->header.last.unconfirmed - kUpToDate, absl::ZeroDuration());
 }
 
+// Returns a time by which the file's writer had begun to archive, even if the retention has removed its first files.
+inline absl::Time BeginTime(const ArchiveFile* file) { return EndTime(file) - file->header.running; }
+
 // Terms and revisions never fall along one log.
 inline bool MayPrecede(const Position& a, const Position& b) { return a.term <= b.term && a.revision <= b.revision; }
 

@@ -27,26 +27,20 @@ std::set<uint64_t> FindTellingSequences(const NamesBySequence& names, const std:
   return telling;
 }
 
-bool IsWithin(const ArchiveFile* file, const Pause& pause) {
-  return pause.from < EndTime(file) && EndTime(file) < pause.until;
-}
+bool IsWithin(absl::Time time, const Pause& pause) { return pause.from < time && time < pause.until; }
 
 bool IsByMember(const ArchiveFile* file, const Origin& own) {
   return std::ranges::count(own.member_directories, file->name.directory_id) > 0;
 }
 
-bool IsLost(const ArchiveFile* file, const Origin& own, const Pause& pause) {
-  if (EndIndex(file) <= pause.resumed.index && MayPrecede(file->header.last.position, pause.resumed)) return false;
-  if (file->name.directory_id == own.directory_id || !IsByMember(file, own)) return IsWithin(file, pause);
+bool IsLost(const ArchiveFile* file, const Origin& own, const Pause& pause, LogTest lacks) {
+  const bool is_own = file->name.directory_id == own.directory_id;
   // Another member's clock may be slow, so its files count only if a recovery has left this member out.
-  return EndTime(file) > pause.from && HasGoneOnWithout(file, own.directory_id, pause.resumed.revision);
-}
-
-// Returns true if the other cluster with these files has begun within the pause. Once the retention has removed its
-// first file, it may be an older one that shares the place, unless it has ended in the pause too.
-bool HasBegunWithin(const FileList& files, const Pause& pause) {
-  const auto [first, last] = std::ranges::minmax(files, {}, EndTime);
-  return IsWithin(first, pause) && (first->name.sequence == Progress().next_sequence || IsWithin(last, pause));
+  if (!is_own && IsByMember(file, own))
+    return EndTime(file) > pause.from && HasGoneOnWithout(file, own.directory_id, pause.resumed.revision);
+  const Position& end = file->header.last.position;
+  return IsWithin(EndTime(file), pause) && (end.index > pause.resumed.index || !MayPrecede(end, pause.resumed) ||
+                                            lacks(end, is_own ? EndTime(file) : absl::InfiniteFuture()));
 }
 
 }  // namespace
@@ -68,7 +62,7 @@ absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pau
   return ScanFiles(dir, telling, [](const FileName&) { return Checked::kHeader; });
 }
 
-std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause) {
+std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause, LogTest lacks) {
   const auto is_own_cluster = [&own](const ArchiveFile* file) {
     return IsByMember(file, own) || KnowsDirectory(file, own.directory_id);
   };
@@ -76,8 +70,8 @@ std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, 
   for (const History& history : catalog.histories) {
     FileList files = UsableFilesOf(history);
     if (std::ranges::any_of(files, is_own_cluster)) {
-      std::erase_if(files, [&](const ArchiveFile* file) { return !IsLost(file, own, pause); });
-    } else if (HighestRevisionOf(history) <= 1 || !HasBegunWithin(files, pause)) {
+      std::erase_if(files, [&](const ArchiveFile* file) { return !IsLost(file, own, pause, lacks); });
+    } else if (HighestRevisionOf(history) <= 1 || !IsWithin(BeginTime(std::ranges::min(files, {}, EndTime)), pause)) {
       continue;
     }
     lost.insert(lost.end(), files.begin(), files.end());

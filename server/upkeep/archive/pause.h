@@ -1,7 +1,7 @@
 #pragma once
 
 // A read with a quorum sees every write that was committed before it began. So an archived write from before such a
-// read, and beyond its result, is one that the cluster has lost.
+// read, which is beyond its result or not on the log that leads to it, is one that the cluster has lost.
 
 #include <optional>
 #include <vector>
@@ -19,8 +19,11 @@ struct Pause {
 // Lists the archive, and reads only the headers that FindLostWrites() needs for these pauses.
 absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pause>& pauses);
 
+// Returns true if the cluster's log lacks this entry, which was committed by that time.
+using LogTest = absl::FunctionRef<bool(const Position& entry, absl::Time committed_by)>;
+
 // Returns the end of the latest file which shows that a copy, a recovery or another cluster has served in the pause, or
 // this very directory before it was set back. Returns nullopt if the cluster of `own` lacks nothing. It does no I/O.
-std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause);
+std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause, LogTest lacks);
 
 }  // namespace keel::server::archive

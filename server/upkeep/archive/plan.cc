@@ -37,7 +37,7 @@ absl::Status ContestError(const History& history) {
   std::string rivals;
   for (const uint64_t id : history.rival_ids) absl::StrAppend(&rivals, " or `--history ", IdText(id), "`");
   return absl::FailedPreconditionError(absl::StrCat(
-      "two sides of the cluster have written into the archive at the same time, or the members' clocks disagree; "
+      "two sides of the cluster have written into the archive, and the files do not prove which one to keep; "
       "compare them with `keelctl archive status`, and choose with `keelctl restore --history ",
       IdText(history.contested_id), "`", rivals));
 }
@@ -76,6 +76,16 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
   }
   return absl::FailedPreconditionError(
       absl::StrCat(catalog.dir, " holds the histories of more than one cluster; choose one with --history: ", all));
+}
+
+absl::Status KeepFilesUntil(absl::Time time, Catalog* catalog) {
+  if (catalog->histories.empty()) return absl::OkStatus();
+  for (History& history : catalog->histories)
+    std::erase_if(history.files, [time](const auto& file) { return file.is_usable() && file.header.last.time > time; });
+  std::erase_if(catalog->histories, [](const History& history) { return history.files.empty(); });
+  if (!catalog->histories.empty()) return absl::OkStatus();
+  return absl::OutOfRangeError(
+      absl::StrCat("no file in ", catalog->dir, " was archived by ", TimeText(time), "; name a later time"));
 }
 
 absl::Status KeepMember(const std::string& member, History* history) {
@@ -250,8 +260,8 @@ class Router {
         absl::StrCat(what, " cannot be restored: the archive has a gap after ", MomentText(last),
                      is_closed ? absl::StrCat(" until ", MomentText(coverage_.windows[window + 1].from)) : "",
                      DamageAfter(last.position.index),
-                     "; a member's log may cover it (`keelctl restore --with-log`), in a restore to the end; otherwise "
-                     "--to-revision ",
+                     "; if other members archive elsewhere, copy their files here; a member's log may cover it too "
+                     "(`keelctl restore --with-log`), in a restore to the end; otherwise --to-revision ",
                      last.position.revision, " restores what is before the gap"));
   }
 
@@ -290,6 +300,7 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
                                                         "; restore with the newer version that wrote it"));
     }
   }
+  KEEL_RETURN_IF_ERROR(KeepFilesUntil(selection.archived_by, &catalog));
   SeparateBranches(&catalog);
   KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection));
   Planner planner(dir, std::move(history));
@@ -337,8 +348,7 @@ absl::StatusOr<Plan> Planner::PlanFor(const Target& target) {
     absl::StrAppend(&plan->warning, plan->warning.empty() ? "" : "; ", text...);
   };
   if (history_.abandoned_id != 0) {
-    warn(history_.is_contested() ? "another side has written at the same time"
-                                 : "the cluster once went back to an earlier state",
+    warn(history_.is_contested() ? "another side has written too" : "the cluster once went back to an earlier state",
          "; `keelctl restore --history ", IdText(history_.abandoned_id), "` gives the writes ",
          history_.is_contested() ? "of that side" : "that it left behind");
   }

@@ -52,6 +52,7 @@ struct Selection {
   bool takes_newest = false;  // If several histories fit, the newest is used.
   // Tries the newest file of each member first. A member whose file no identity fits is left out, with a warning.
   bool tries_members = false;
+  absl::Time archived_by = absl::InfiniteFuture();  // The files that end later are left out.
 };
 
 // Plans restores from one history. Verifies the checksum of every file in a plan. Where possible, replaces a damaged

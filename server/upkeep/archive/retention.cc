@@ -140,7 +140,7 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
     if (!base->is_base() || base->name.directory_id != rule.origin.directory_id) continue;
     if (base->is_forbidden() && !pruned->has_base) return base->problem;
     if (!base->is_usable()) continue;
-    pruned->has_base |= base->header.first.time <= rule.last_base;
+    pruned->has_base |= rule.stored_base <= EndTime(&*base) && EndTime(&*base) <= rule.last_base;
     const absl::Time newer_base = std::exchange(pruned->first_base, base->header.first.time);
     const bool is_old = base->header.first.time <= rule.taken_by && base->header.running <= rule.running_by;
     const FileList expired = is_old ? FilesBefore(*history, base->name, rule.origin) : FileList();

@@ -23,10 +23,12 @@ struct RetentionRule {
   absl::Duration running_by = absl::InfiniteDuration();
   absl::Time now = absl::InfiniteFuture();
   absl::Time last_base = absl::InfiniteFuture();  // The member took its last base then. A later one is a copy's.
+  // The member has stored a base of that time. With only earlier ones, its latest pieces may have none.
+  absl::Time stored_base = absl::InfinitePast();
 };
 
 struct Pruned {
-  bool has_base = false;      // The archive holds a base of this member.
+  bool has_base = false;      // The archive holds this member's last base.
   bool has_gap = false;       // One of its files after its newest base is missing.
   bool is_paused = false;     // Expired files are kept because of another branch.
   bool is_contested = false;  // Two sides have written this member's history.

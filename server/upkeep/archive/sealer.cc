@@ -347,6 +347,7 @@ void Sealer::StartJob() {
                      .running_by = running - options_.retention,
                      .now = time_of_day,
                      .last_base = job.base.has_value() ? job.base->header.first.time : progress_.base_taken};
+    job.retention->stored_base = std::min(job.retention->last_base, progress_.base_taken);
   }
   has_job_ = job.base.has_value() || job.retention.has_value();
   if (has_job_) parts_.base_writer->Enqueue(std::move(job));

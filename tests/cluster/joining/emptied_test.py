@@ -237,8 +237,8 @@ class ArchivesTest(OutageCase):
         for archivist in originals[2], twins[2]:
             archivist.set("--archive-dir=archive", "--archive-interval=100ms")
         self.archive(self.launch(*originals)[2], "early")
-        kill(*originals)
         for original, twin in zip(originals, twins):
+            original.stop()  # A kill could come before the member has noted that the last one has started.
             shutil.copytree(original.name, twin.name)
         self.archive(self.launch(*twins)[2])
         kill(*twins)

@@ -12,7 +12,7 @@ from older_copies_test import copy, without_notes
 from outage_test import OutageCase, kill
 
 FLAGS = "--archive-dir=archive", "--archive-interval=100ms"
-PASSED_OVER = "keel_archive_passed_over_revision"
+PASSED_OVER = "keel_archive_passed_over_info"
 
 
 def take_archive_down():
@@ -45,8 +45,15 @@ class ArchiveCase(OutageCase):
         return int(revision)
 
     def finds(self, revision, *members):
-        self.wait(lambda: all(member.metric(PASSED_OVER) == revision for member in members))
-        self.advice(f"has found writes in its archive that this cluster lacks, .* revision {revision},", *members)
+        """Returns the flag with which the advice restores the lost writes."""
+        for member in members:
+            found = self.advice(rf"has found writes in its archive .* revision {revision},.*\n.*(--archived-by=\S+);", member)
+        return found[1]
+
+    def restored_keys(self, *flags):
+        (member,) = self.static(1)
+        must(KEELCTL, "restore", "--from=archive", *flags, *restore_flags(member))
+        return self.launch(member)[0].do("get", "", "--prefix", "--keys-only").split()
 
 
 class LateArchiveTest(ArchiveCase):
@@ -89,10 +96,8 @@ class LateArchiveTest(ArchiveCase):
                 self.launch(member)
         self.assertEqual([member.metric(PASSED_OVER) for member in members], [0] * 3)
         histories = json.loads(run(KEELCTL, "archive", "status", "archive", "-w", "json").stdout)["histories"]
-        (restored,) = self.static(1)
         (lost,) = (each["id"] for each in histories if each.get("abandoned"))
-        must(KEELCTL, "restore", "--from=archive", f"--history={lost}", *restore_flags(restored))
-        self.assertTrue(self.has(*self.launch(restored)))
+        self.assertEqual(self.restored_keys(f"--history={lost}"), ["early", "kept"])
 
     def test_the_retention_keeps_the_writes_behind_a_late_mount(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
@@ -104,6 +109,28 @@ class LateArchiveTest(ArchiveCase):
         self.finds(reached, a)
         self.wait(lambda: self.put(a, "new") or len(glob.glob("archive/*.base")) > 6)
         self.assertLessEqual({name for name in lost if not name.startswith(".")}, set(os.listdir("archive")))
+
+    def test_both_sides_of_a_late_mount_can_be_restored(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        reached = self.roll_back([a], unmount_archive)
+        self.archive(a, "new", 10)
+        bring_archive_back(a)
+        self.assertEqual(self.restored_keys(self.finds(reached, a)), ["early", "kept"])
+        self.wait(lambda: len(glob.glob("archive/*.base")) > 1)
+        self.assertIn("name a later time", run(KEELCTL, "restore", "--from=archive", "--archived-by=@1", "--data-dir=x").text)
+
+    def test_one_lost_write_without_a_revision_is_found(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        a.do("role", "add", "deleted")
+        reached = self.archive(a, "early")
+        copy(a)
+        a.do("role", "delete", "deleted")
+        self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
+        kill(a)
+        take_archive_down()
+        self.launch(*without_notes(a))
+        bring_archive_back(a)
+        self.finds(reached, a)
 
     def test_one_older_machine_of_a_sound_cluster_finds_nothing(self):
         a, b, c = members = self.static(3)
@@ -145,8 +172,7 @@ class LateArchiveTest(ArchiveCase):
         unmount_archive()
         self.launch(old, new)
         bring_archive_back(old, new)
-        for member in old, new:
-            self.finds(reached, member)
+        self.finds(reached, old, new)
 
     def test_a_member_that_was_frozen_finds_the_writes_of_its_copy(self):
         original, twin = (self.static(1, *FLAGS)[0] for _ in range(2))
@@ -169,14 +195,20 @@ class PartlyArchivingTest(ArchiveCase):
 
     def restore_elsewhere(self):
         """Returns stopped members of which the last one archives, after a restored cluster has taken their place."""
-        members, (restored,) = self.three_with_one_archive(), self.static(1, *FLAGS)
+        members = self.three_with_one_archive()
         self.archive(self.launch(*members)[2], "early")
         members[0].do("snapshot", "save", "backup")
-        kill(*members)
-        must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(restored))
-        self.reached = self.archive(*self.launch(restored), "kept")
-        kill(restored)
+        for member in members:
+            member.stop()
+        self.reached = self.serve_backup()
         return members
+
+    def serve_backup(self):
+        (restored,) = self.static(1, *FLAGS)
+        must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(restored))
+        reached = self.archive(*self.launch(restored), "kept")
+        kill(restored)
+        return reached
 
     def test_the_others_wait_for_the_restore_that_one_archive_shows(self):
         a, b, c = members = self.restore_elsewhere()
@@ -194,6 +226,46 @@ class PartlyArchivingTest(ArchiveCase):
         a, b, c = self.restore_elsewhere()
         self.launch(a, b)
         self.finds(self.reached, *self.launch(c))
+
+    def test_the_member_that_archives_finds_one_lost_write_behind_many_of_the_same_term(self):
+        a, b, c = members = self.three_with_one_archive()
+        self.archive(self.launch(*members)[2], "early")
+        for member in members:
+            member.stop()
+        for member in members:
+            shutil.copytree(member.name, member.name + ".copy")
+        reached = self.archive(self.launch(*members)[2], "kept")
+        kill(*members)
+        without_notes(*members)
+        self.launch(a, b)
+        for _ in range(20):
+            self.put(a, "new")
+        self.assertEqual(self.restored_keys(self.finds(reached, *self.launch(c))), ["early", "kept"])
+
+    def test_members_that_have_served_beside_a_rehearsal_do_not_wait_for_it(self):
+        a, b, c = members = self.three_with_one_archive()
+        self.archive(self.launch(*members)[2], "early")
+        a.do("snapshot", "save", "backup")
+        for member in members:
+            member.stop()
+        self.launch(a, b)
+        self.serve_backup()
+        for member in a, b:
+            member.stop()
+        c.launch()
+        self.says(c, "has another cluster, a recovery or a restore")
+        self.launch(a, b)
+
+    def test_a_cluster_that_shares_the_archive_is_no_successor_once_its_first_files_have_expired(self):
+        (other,), (a,) = self.static(1, *FLAGS, "--archive-base-interval=1s", "--archive-retention=1s"), self.static(1, *FLAGS)
+        self.archive(*self.launch(other), "other")
+        self.archive(*self.launch(a), "kept")
+        a.stop()
+        files = f"archive/{int(other.call('maintenance/status')['header']['cluster_id']):016x}-*"
+        earlier = set(glob.glob(files))
+        self.assertTrue(earlier)
+        self.wait(lambda: self.put(other) or earlier.isdisjoint(glob.glob(files)))
+        self.assertTrue(self.has(*self.launch(a)))
 
     def test_the_original_of_a_moved_member_stops_nobody(self):
         (a, b, c), (twin,) = self.three_with_one_archive(), self.static(1, *FLAGS, "--initial-cluster-state=existing")

@@ -264,8 +264,8 @@ tests:
   - name: KeelArchivePassedOver
     interval: 1m
     input_series:
-      - {series: 'keel_archive_passed_over_revision{job="keel-bad",instance="a"}', values: '0 0 24x3'}
-      - {series: 'keel_archive_passed_over_revision{job="keel-good",instance="a"}', values: '0x5'}
+      - {series: 'keel_archive_passed_over_info{job="keel-bad",instance="a"}', values: '0 0 1x3'}
+      - {series: 'keel_archive_passed_over_info{job="keel-good",instance="a"}', values: '0x5'}
     promql_expr_test:
       - {expr: *firing, eval_time: 1m, exp_samples: []}
       - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="KeelArchivePassedOver",job="keel-bad"}', value: 1}]}

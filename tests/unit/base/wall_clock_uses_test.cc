@@ -61,6 +61,7 @@ const std::set<std::string>& TellTimeOfDay() {
       "server/layers/zookeeper/node_sweeper.cc",
       "server/transport/http/http_connection.cc",
       "server/cluster/membership/member_changer.cc",
+      "server/cluster/peer/live_ancestry.cc",  // The beginning of a term is compared with the times in the archive.
       "server/frontend/ops/metrics/metrics.cc",
       "server/transport/net/self_signed.cc",
       "server/transport/net/tls_context.cc",

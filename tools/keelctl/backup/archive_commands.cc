@@ -31,6 +31,7 @@ struct ArchiveRestoreFlags {
   server::archive::Selection selection;
   std::string time;
   std::string revision;
+  std::optional<std::string> archived_by;
   std::string key;
   bool is_prefix = false;
   std::vector<std::string> identity_files;
@@ -39,6 +40,12 @@ struct ArchiveRestoreFlags {
   const CLI::Option* to_before_delete = nullptr;
   NewClusterFlags cluster;
 };
+
+Outcome BadTime(const char* flag, const std::string& text) {
+  return Outcome::BadArguments(absl::StrCat(flag, ": '", text,
+                                            "' is no time with a zone; write it as 2026-03-01T12:00:04Z, "
+                                            "'2026-03-01 13:00:04+01:00' or @1772366404"));
+}
 
 Outcome ResolveTarget(const ArchiveRestoreFlags& flags, server::ArchiveRestoreOptions* options) {
   const size_t moments = flags.to_time->count() + flags.to_revision->count() + flags.to_before_delete->count();
@@ -49,14 +56,16 @@ Outcome ResolveTarget(const ArchiveRestoreFlags& flags, server::ArchiveRestoreOp
   if (flags.is_prefix && flags.to_before_delete->count() == 0) {
     return Outcome::BadArguments("--prefix needs --to-before-delete; a restore always has all keys");
   }
+  if (flags.archived_by.has_value()) {
+    if (flags.from.empty()) return Outcome::BadArguments("--archived-by needs --from");
+    const std::optional<absl::Time> time = ParseTargetTime(*flags.archived_by);
+    if (!time.has_value()) return BadTime("--archived-by", *flags.archived_by);
+    options->selection.archived_by = *time;
+  }
   // An empty flag value, as from an unset shell variable, is an error. It must not restore the latest state instead.
   if (flags.to_time->count() > 0) {
     const std::optional<absl::Time> time = ParseTargetTime(flags.time);
-    if (!time.has_value()) {
-      return Outcome::BadArguments(absl::StrCat("--to-time: '", flags.time,
-                                                "' is no time with a zone; write it as 2026-03-01T12:00:04Z, "
-                                                "'2026-03-01 13:00:04+01:00' or @1772366404"));
-    }
+    if (!time.has_value()) return BadTime("--to-time", flags.time);
     options->target = server::archive::ToTime{*time};
   } else if (flags.to_revision->count() > 0) {
     int64_t revision = 0;
@@ -224,6 +233,9 @@ void AddArchiveCommands(CLI::App& app, Context& context, Outcome& outcome) {
   restore->add_flag("--prefix", restoring->is_prefix, "take the key of --to-before-delete as a prefix");
   AddIdentityFlag(restore, &restoring->identity_files);
   AddSelectionFlags(restore, &restoring->selection);
+  restore->add_option_function<std::string>(
+      "--archived-by", [restoring](const std::string& text) { restoring->archived_by = text; },
+      "use only the files that were archived by this time, with its zone");
   restoring->cluster.AddTo(restore);
 
   CLI::App* archive = AddGroup(app, "archive", "the archive of every change that members keep");

@@ -187,7 +187,7 @@ std::string ArchiveProblems(const archive::Catalog& catalog) {
     unusable += static_cast<int64_t>(summary.unusable.size());
   }
   std::vector<std::string> problems;
-  if (HasOpenContest(catalog)) problems.emplace_back("two sides that have written at the same time");
+  if (HasOpenContest(catalog)) problems.emplace_back("two contested sides");
   if (gaps > 0) problems.push_back(CountOf(gaps, "gap"));
   if (unusable > 0) problems.push_back(absl::StrCat(CountOf(unusable, "file"), " that cannot be used"));
   return absl::StrJoin(problems, " and ");

@@ -566,16 +566,8 @@ class Examination {
             absl::StrFormat("%s has found two sides of this cluster in its archive, so a restore needs --history and "
                             "no file expires",
                             Named(member)),
-            "`keelctl archive status` lists the sides; stop the one to give up, and this ends a day later");
-      }
-      if (const double revision = page.Sum("keel_archive_passed_over_revision"); revision > 0) {
-        Say(Severity::kProblem, "archive",
-            absl::StrFormat("%s has found writes in its archive that this cluster lacks, at least up to their revision "
-                            "%.0f, so no file expires",
-                            Named(member), revision),
-            "stop the clients, and restore the history with that revision in `keelctl archive status`; or give those "
-            "writes up: start this member once without --archive-dir, and restart the clients that hold locks or "
-            "watches (docs/outage.md, \"Older copies\")");
+            "`keelctl archive status` lists the sides; if both still serve, stop the one to give up; this ends a "
+            "day after one has gone on alone");
       }
       constexpr char kLastBase[] = "keel_archive_last_base_timestamp_seconds";
       const bool has_only_failed =

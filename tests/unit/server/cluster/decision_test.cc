@@ -301,6 +301,11 @@ TEST_F(DecisionTest, WhatOneArchiveShowsStopsTheOthersUnlessTheyHaveGoneOnThemse
   other.set_rollback_index(11);
   EXPECT_EQ(Next(), kRun);
   other = Sound(2);
+  other.add_served_without(5);
+  EXPECT_EQ(Next(), kWait);
+  other.add_served_without(4);
+  EXPECT_EQ(Next(), kRun);
+  other = Sound(2);
   other.mutable_members()->DeleteSubrange(3, 1);
   EXPECT_EQ(Next(), kWait);
   other.set_membership_index(11);

@@ -11,19 +11,21 @@ class PauseTest : public ::testing::Test {
   static constexpr uint64_t kOwn = 1;
   static constexpr uint64_t kFellow = 2;
   static constexpr uint64_t kStranger = 3;
+  static constexpr uint64_t kReplacedIndex = 9;
 
   static ArchiveFile File(uint64_t directory, int second, Position position, std::vector<uint64_t> members,
-                          uint64_t sequence = 1) {
+                          int uptime = 0) {
     const FileHeader header{.origin = {.directory_id = directory, .member_directories = std::move(members)},
-                            .sequence = sequence,
-                            .last = {position, absl::FromUnixSeconds(second)}};
+                            .last = {position, absl::FromUnixSeconds(second)},
+                            .running = absl::Seconds(uptime)};
     return {.name = FileName::Of(header), .checked = Checked::kHeader, .header = header};
   }
   // Returns the lost revision that these files of one cluster show, or zero.
   static int64_t Lost(std::vector<ArchiveFile> files) {
     const Origin own{.directory_id = kOwn, .member_directories = {kOwn, kFellow}};
     const Pause pause{absl::FromUnixSeconds(100), absl::FromUnixSeconds(200), {12, 3, 5}};
-    return FindLostWrites({.histories = {{.files = std::move(files)}}}, own, pause)
+    const auto lacks = [](const Position& entry, absl::Time) { return entry.index == kReplacedIndex; };
+    return FindLostWrites({.histories = {{.files = std::move(files)}}}, own, pause, lacks)
         .value_or(Moment())
         .position.revision;
   }
@@ -48,16 +50,21 @@ TEST_F(PauseTest, AMemberThatOnlyACopyHasAddedCounts) {
   EXPECT_EQ(Lost({File(kStranger, 150, {10, 2, 4}, {kOwn, kStranger})}), 0);
 }
 
+TEST_F(PauseTest, AnEntryBeforeTheReadCountsIfTheLogHasAnotherOne) {
+  EXPECT_EQ(Lost({File(kOwn, 150, {kReplacedIndex, 3, 5}, {kOwn})}), 5);
+}
+
 TEST_F(PauseTest, AnotherClusterCountsIfItHasBegunInThePauseAndHasData) {
-  const auto cluster = [](int first, uint64_t sequence, int last, int64_t revision) {
-    return Lost({File(kStranger, first, {1, 1, 1}, {}, sequence), File(kStranger, last, {3, 1, revision}, {}, 99)});
+  const auto cluster = [](int first, int uptime, int64_t revision) {
+    return Lost({File(kStranger, first, {1, 1, 1}, {}, uptime), File(kStranger, 300, {3, 1, revision}, {})});
   };
-  EXPECT_EQ(cluster(150, 1, 300, 2), 2);
-  EXPECT_EQ(cluster(150, 1, 300, 1), 0);
-  EXPECT_EQ(cluster(50, 1, 150, 2), 0);
-  EXPECT_EQ(cluster(250, 1, 300, 2), 0);
-  EXPECT_EQ(cluster(150, 50, 300, 2), 0);  // Its retention may have removed earlier files.
-  EXPECT_EQ(cluster(150, 50, 160, 2), 2);
+  EXPECT_EQ(cluster(150, 0, 2), 2);
+  EXPECT_EQ(cluster(150, 0, 1), 0);
+  EXPECT_EQ(cluster(50, 0, 2), 0);
+  EXPECT_EQ(cluster(250, 0, 2), 0);
+  // The retention has removed the first files of these two.
+  EXPECT_EQ(cluster(150, 100, 2), 0);
+  EXPECT_EQ(cluster(250, 100, 2), 2);
 }
 
 }  // namespace

@@ -82,5 +82,29 @@ TEST(AncestryTest, TwoLeadersOfOneTermRefuseEachOther) {
   EXPECT_FALSE(first.Judge(second.HelloTo(first.self())).accepted());
 }
 
+TEST(AncestryTest, AnEntryIsRuledOutByAnotherTermOrByOneThatHasBegunLater) {
+  joining::Ancestry ancestry = Committed({{1, 1}, {10, 3}}, 30);
+  ancestry.mutable_terms(1)->set_began_at(100);
+  const auto rules_out = [&ancestry](uint64_t term, uint64_t index, int64_t micros) {
+    return RulesOut(ancestry, {raft::Term(term), raft::Index(index)}, absl::FromUnixMicros(micros));
+  };
+  EXPECT_FALSE(rules_out(1, 9, 50));
+  EXPECT_TRUE(rules_out(1, 10, 50));
+  EXPECT_TRUE(rules_out(3, 10, 50));
+  EXPECT_FALSE(rules_out(3, 10, 150));
+  EXPECT_EQ(FirstElectionAfter(ancestry, absl::FromUnixMicros(50)), absl::FromUnixMicros(100));
+}
+
+TEST(AncestryTest, ALateFollowerTakesTheBeginningOfATermFromItsLeader) {
+  joining::Ancestry leaders = Committed({{1, 1}, {10, 3}}, 30);
+  leaders.mutable_terms(1)->set_began_at(100);
+  for (const auto& [hello, began_at] : {std::pair(leaders.SerializeAsString(), 100), std::pair(std::string(), 0)}) {
+    LiveAncestry follower;
+    ASSERT_TRUE(follower.NoteLeader(raft::Term(3), 1, hello).ok());
+    follower.NoteCommitted(raft::Index(10), {raft::Term(3), raft::Index(31)});
+    EXPECT_EQ(follower.NewestTerm().began_at(), began_at);
+  }
+}
+
 }  // namespace
 }  // namespace keel::server
