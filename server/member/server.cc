@@ -414,7 +414,7 @@ class ServerImpl final : public Server {
     };
     if (!config_.archive_dir.empty()) {
       archive_audit_.emplace(&config_, &data_);
-      options.holds_retention = [this] { return archive_audit_->holds_retention(); };
+      options.guard_retention = [this] { return archive_audit_->GuardRetention(); };
     }
     archiver_ = archive::Archiver::Create(std::move(options), data_.store.get(), data_.log.get(), applier_.get());
     StopLater(archiver_);

@@ -113,7 +113,7 @@ bool RulesOut(const Ancestry& ancestry, raft::EntryId entry, absl::Time committe
   term.set_first_index(entry.index.value());
   term.set_last_index(entry.index.value());
   const auto began_later = [&](const Ancestry::Term& each) {
-    return each.term() <= term.term() && absl::FromUnixMicros(each.began_at()) > committed_by;
+    return each.term() == term.term() && absl::FromUnixMicros(each.began_at()) > committed_by;
   };
   return FindConflict(term, ancestry).has_value() || std::ranges::any_of(ancestry.terms(), began_later);
 }
@@ -124,6 +124,13 @@ absl::Time FirstElectionAfter(const Ancestry& ancestry, absl::Time time) {
     if (const absl::Time began = absl::FromUnixMicros(term.began_at()); began > time) first = std::min(first, began);
   }
   return first;
+}
+
+absl::Time FirstElectionFrom(const Ancestry& ancestry, uint64_t index) {
+  for (const Ancestry::Term& term : ancestry.terms()) {
+    if (term.last_index() >= index && term.began_at() != 0) return absl::FromUnixMicros(term.began_at());
+  }
+  return absl::InfiniteFuture();
 }
 
 bool IsTooOldToCompare(const Ancestry& earlier, const Ancestry& later) {

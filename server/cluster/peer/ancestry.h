@@ -42,8 +42,10 @@ std::optional<uint64_t> FindFork(const joining::Ancestry& a, const joining::Ance
 // the same term, which only the times then tell apart.
 bool RulesOut(const joining::Ancestry& ancestry, raft::EntryId entry, absl::Time committed_by);
 
-// Returns when the first term after `time` has begun, or the infinite future.
+// These return when the first term after `time`, or the first one that reaches the entry `index`, has begun. They pass
+// over terms without a time, and return the infinite future if none is left.
 absl::Time FirstElectionAfter(const joining::Ancestry& ancestry, absl::Time time);
+absl::Time FirstElectionFrom(const joining::Ancestry& ancestry, uint64_t index);
 
 // Returns true if `later` has dropped all the terms that `earlier` knows, so that a fork would not show.
 bool IsTooOldToCompare(const joining::Ancestry& earlier, const joining::Ancestry& later);

@@ -1,11 +1,13 @@
 #include "server/member/start/archive_audit.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 #include <vector>
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/log.h"
+#include "base/status_macros.h"
 #include "server/cluster/healing/decision.h"
 #include "server/cluster/joining/layout.h"
 #include "server/member/joining/join_file.h"
@@ -14,7 +16,7 @@ namespace keel::server {
 namespace {
 
 constexpr absl::Duration kAuditPoll = absl::Milliseconds(500);
-constexpr int kPausesMax = 16;
+constexpr int kPausesMax = 256;
 // A directory that can be read may still be the mount point, so its pauses are compared again for this long.
 constexpr absl::Duration kMountAwaitedFor = absl::Hours(24 * 7);
 // The looks become rarer as the pause gets older, and take at most a hundredth of the time.
@@ -30,7 +32,8 @@ bool IsPaused(const joining::Record& record) {
 
 archive::Pause PauseOf(const joining::Pause& pause) {
   return {absl::FromUnixMicros(pause.from()), absl::FromUnixMicros(pause.until()),
-          archive::Position{pause.index(), pause.term(), pause.revision()}};
+          archive::Position{pause.index(), pause.term(), pause.revision()}, pause.held_index(),
+          pause.ends_by_joining()};
 }
 
 Metrics::Labels LabelsOf(const joining::Record& record) {
@@ -51,14 +54,57 @@ void ForgetPausesBefore(const joining::Rollback& rollback, joining::Record* reco
   if (record->passed_over().held_index() < rollback.index()) record->clear_passed_over();
 }
 
+struct AuditedMember {
+  archive::Origin origin;
+  joining::Ancestry ancestry;
+  bool has_static_flags = false;
+  std::vector<archive::Pause> pauses = {};
+};
+
+// Returns what the last pause with lost writes shows.
+std::optional<joining::PassedOver> FindPassedOver(const archive::Catalog& catalog, const AuditedMember& member) {
+  const auto lacks = [&member](const archive::Position& entry, absl::Time committed_by) {
+    return RulesOut(member.ancestry, {raft::Term(entry.term), raft::Index(entry.index)}, committed_by);
+  };
+  // Clusters with other static flags may share the place, as they may at a founding whose archive can be read.
+  archive::Catalog before_founding = catalog;
+  std::erase_if(before_founding.histories, [&member](const archive::History& history) {
+    return member.has_static_flags && history.cluster_id != member.origin.cluster_id;
+  });
+  for (auto pause = member.pauses.rbegin(); pause != member.pauses.rend(); ++pause) {
+    const std::optional<archive::Moment> lost =
+        FindLostWrites(pause->from == absl::UnixEpoch() ? before_founding : catalog, member.origin, *pause, lacks);
+    if (!lost.has_value()) continue;
+    // Other members may have archived further writes of that side, and may have served before this one.
+    const absl::Time resumed = std::min(pause->until, FirstElectionAfter(member.ancestry, lost->time));
+    joining::PassedOver passed;
+    passed.set_revision(lost->position.revision);
+    passed.set_archived_by(absl::ToUnixMicros(std::max(lost->time, resumed)));
+    passed.set_held_index(pause->held_index);
+    return passed;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record) {
   if (IsPaused(*record) || record->has_passed_over()) return;
-  if (record->pauses_size() >= kPausesMax) record->mutable_pauses()->erase(record->pauses().begin());
+  if (auto& pauses = *record->mutable_pauses(); pauses.size() >= kPausesMax) {
+    // A longer pause hides no write. The first one stays as it is, because it may be of another kind.
+    pauses[2].set_from(std::min(pauses[1].from(), pauses[2].from()));
+    pauses[2].set_held_index(pauses[1].held_index());
+    pauses.DeleteSubrange(1, 1);
+  }
   joining::Pause& pause = *record->add_pauses();
   pause.set_from(absl::ToUnixMicros(from));
   pause.set_held_index(held_index);
+}
+
+void BeginFirstPause(std::optional<uint64_t> joined_at, joining::Record* record) {
+  ForgetPauses(record);
+  BeginPause(absl::UnixEpoch(), joined_at.value_or(0), record);
+  record->mutable_pauses(0)->set_ends_by_joining(joined_at.has_value());
 }
 
 void ForgetPauses(joining::Record* record) {
@@ -68,8 +114,6 @@ void ForgetPauses(joining::Record* record) {
 
 ArchiveAudit::ArchiveAudit(const Config* config, const Bootstrapped* data)
     : config_(*config), data_(*data), served_at_(absl::Now()), resumed_at_(Clock::Real().Now()) {
-  const joining::Record record = data_.join_file->record();
-  holds_retention_ = record.has_passed_over() || !record.pauses().empty();
   FollowClock(served_at_);
 }
 
@@ -114,9 +158,6 @@ absl::Duration ArchiveAudit::Step() {
         "the archive has writes that this cluster lacks, so no file expires; run `keelctl doctor`",
         {{"dir", config_.archive_dir}, {"revision", labels["revision"]}, {"archived-by", labels["archived_by"]}});
   }
-  absl::MutexLock lock(&mu_);
-  const joining::Record current = data_.join_file->record();
-  holds_retention_ = current.has_passed_over() || IsPaused(current) || (!current.pauses().empty() && !has_looked_);
   return kAuditPoll;
 }
 
@@ -159,55 +200,40 @@ void ArchiveAudit::EndPause() {
   if (!saved.ok()) return;
   served_at_ = std::max(served_at_, read_->until);
   read_.reset();
-  is_reading_ = has_looked_ = false;
+  is_reading_ = false;
   resumed_at_ = Clock::Real().Now();
   if (next_look_ != absl::InfiniteFuture()) next_look_ = resumed_at_;
+}
+
+std::function<bool()> ArchiveAudit::GuardRetention() const {
+  const joining::Record record = data_.join_file->record();
+  if (record.has_passed_over() || IsPaused(record)) return [] { return false; };
+  if (record.pauses().empty()) return nullptr;
+  return [compare = Comparison(record)] {
+    const Finding finding = compare();
+    return finding.ok() && !finding->has_value();
+  };
 }
 
 void ArchiveAudit::Look(const joining::Record& record) {
   const absl::Time began = Clock::Real().Now();
   absl::MutexLock lock(&mu_);
   if (began < next_look_) return;
-  std::vector<archive::Pause> pauses;
-  std::ranges::transform(record.pauses(), std::back_inserter(pauses), PauseOf);
-  const auto catalog = std::make_shared<absl::StatusOr<archive::Catalog>>();
-  const auto scan = [catalog, pauses, place = config_.archive_dir] {
-    *catalog = ScanForPauses(archive::Location(place, {.skips_forbidden = true}), pauses);
-  };
-  const auto report = [this, record, catalog, began, age = began - resumed_at_] {
-    Conclude(record, *catalog);
+  const auto finding = std::make_shared<Finding>();
+  const auto report = [this, record, finding, began, age = began - resumed_at_] {
+    if (finding->ok()) Conclude(record, **finding);
     const absl::Time now = Clock::Real().Now();
     const absl::Duration rest = std::max(age / kAgePerRest, kRestPerAudit * (now - began));
     absl::MutexLock report_lock(&mu_);
-    next_look_ = now + std::clamp(rest, kAuditRestMin, catalog->ok() ? kAuditRestMax : kRestAfterFailureMax);
-    has_looked_ = true;
+    next_look_ = now + std::clamp(rest, kAuditRestMin, finding->ok() ? kAuditRestMax : kRestAfterFailureMax);
     job_.Wake();
   };
-  if (looks_.Run(scan, report)) next_look_ = absl::InfiniteFuture();
+  if (looks_.Run([finding, compare = Comparison(record)] { *finding = compare(); }, report))
+    next_look_ = absl::InfiniteFuture();
 }
 
 // `record` has the pauses that the look has begun with.
-void ArchiveAudit::Conclude(const joining::Record& record, const absl::StatusOr<archive::Catalog>& catalog) {
-  if (!catalog.ok()) return;
-  const archive::Origin own = OwnOrigin();
-  const joining::Ancestry ancestry = data_.ancestry->Get();
-  const auto lacks = [&ancestry](const archive::Position& entry, absl::Time committed_by) {
-    return RulesOut(ancestry, {raft::Term(entry.term), raft::Index(entry.index)}, committed_by);
-  };
-  std::optional<joining::PassedOver> passed;
-  for (const joining::Pause& pause : record.pauses()) {
-    archive::Catalog relevant = *catalog;
-    // Clusters with other flags may share the place, as they may at a founding whose archive can be read.
-    if (pause.from() == 0 && config_.join.empty())
-      std::erase_if(relevant.histories, [&own](const auto& history) { return history.cluster_id != own.cluster_id; });
-    const std::optional<archive::Moment> lost = FindLostWrites(relevant, own, PauseOf(pause), lacks);
-    if (!lost.has_value()) continue;
-    // Other members may have archived further writes of that side, and may have served before this one.
-    const absl::Time resumed = std::min(PauseOf(pause).until, FirstElectionAfter(ancestry, lost->time));
-    passed.emplace().set_revision(lost->position.revision);
-    passed->set_archived_by(absl::ToUnixMicros(std::max(lost->time, resumed)));
-    passed->set_held_index(pause.held_index());
-  }
+void ArchiveAudit::Conclude(const joining::Record& record, const std::optional<joining::PassedOver>& passed) {
   const int64_t settled_until = archive::Location(config_.archive_dir).is_bucket()
                                     ? record.pauses().rbegin()->until()
                                     : absl::ToUnixMicros(absl::Now() - kMountAwaitedFor);
@@ -220,11 +246,23 @@ void ArchiveAudit::Conclude(const joining::Record& record, const absl::StatusOr<
   data_.join_file->Update(conclude).IgnoreError();  // The next look finds the same.
 }
 
-archive::Origin ArchiveAudit::OwnOrigin() const {
-  archive::Origin own{.cluster_id = data_.identity.cluster_id, .directory_id = data_.identity.directory_id};
-  for (const storage::MemberRecord& member : data_.store->members())
-    own.member_directories.push_back(member.directory.id);
-  return own;
+std::function<ArchiveAudit::Finding()> ArchiveAudit::Comparison(const joining::Record& record) const {
+  AuditedMember member{.origin = {data_.identity.cluster_id, data_.identity.directory_id, config_.name},
+                       .ancestry = data_.ancestry->Get(),
+                       .has_static_flags = config_.join.empty()};
+  for (const storage::MemberRecord& each : data_.store->members())
+    member.origin.member_directories.push_back(each.directory.id);
+  const joining::Rollback rollback = LayoutOf(*data_.store).rollback();
+  const uint64_t consent_index = rollback.is_unasked() ? 0 : rollback.index();
+  for (const joining::Pause& pause : record.pauses()) {
+    archive::Pause& added = member.pauses.emplace_back(PauseOf(pause));
+    if (pause.ends_by_joining()) added.from = FirstElectionFrom(member.ancestry, consent_index);
+  }
+  return [member, place = config_.archive_dir]() -> Finding {
+    KEEL_ASSIGN_OR_RETURN(const archive::Catalog catalog,
+                          ScanForPauses(archive::Location(place, {.skips_forbidden = true}), member.pauses));
+    return FindPassedOver(catalog, member);
+  };
 }
 
 }  // namespace keel::server

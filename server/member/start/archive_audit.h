@@ -6,7 +6,7 @@
 // a finding stops nothing. It raises a warning and holds the retention, until the operator gives those writes up.
 
 #include <atomic>
-#include <memory>
+#include <functional>
 #include <optional>
 #include "absl/synchronization/mutex.h"
 #include "base/job.h"
@@ -20,6 +20,8 @@ namespace keel::server {
 // Notes that the member has not served since `from`, when it had that entry. An earlier pause that has not ended goes
 // on.
 void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record);
+// Does the same for the time before a first start. The cluster has had the entry `joined_at` if the member joins one.
+void BeginFirstPause(std::optional<uint64_t> joined_at, joining::Record* record);
 // Call it when the operator gives up what the archive may have beyond the member's data.
 void ForgetPauses(joining::Record* record);
 
@@ -33,27 +35,30 @@ class ArchiveAudit {
   void Start(const Member* member);
   void Stop();
 
-  bool holds_retention() const { return holds_retention_; }
+  // Returns an archive::RetentionRule::may_remove. It makes a look of its own, because the archive may have just
+  // arrived.
+  std::function<bool()> GuardRetention() const;
 
  private:
+  using Finding = absl::StatusOr<std::optional<joining::PassedOver>>;
+
   absl::Duration Step();
   void FollowClock(absl::Time now);
   void ReadWithQuorum(absl::Time now);
   void EndPause();
   void Look(const joining::Record& record);
-  void Conclude(const joining::Record& record, const absl::StatusOr<archive::Catalog>& catalog);
-  archive::Origin OwnOrigin() const;
+  void Conclude(const joining::Record& record, const std::optional<joining::PassedOver>& passed);
+  // Returns a task that compares the pauses of `record` with the archive. It owns all that it uses.
+  std::function<Finding()> Comparison(const joining::Record& record) const;
 
   const Config& config_;
   const Bootstrapped& data_;
   const Member* member_ = nullptr;
-  std::atomic<bool> holds_retention_{false};
   std::atomic<bool> is_reading_{false};
 
   absl::Mutex mu_;
   std::optional<archive::Pause> read_ ABSL_GUARDED_BY(mu_);  // A quorum has answered it. Its `from` is not set.
   absl::Time next_look_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();  // It is in the infinite future during a look.
-  bool has_looked_ ABSL_GUARDED_BY(mu_) = false;                      // A look has ended since the last pause.
 
   // Only the job uses these.
   absl::Time served_at_;   // The member last had a leader then, by the wall clock.

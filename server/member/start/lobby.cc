@@ -233,7 +233,7 @@ class Lobby {
         return Apply(situation);
       case kFound:
         WarnOfPassedOverArchive(NewestList(survey));
-        return Found(/*is_first=*/absl::c_none_of(survey.answers, HasAdmittedState));
+        return Found(absl::c_any_of(survey.answers, HasAdmittedState) ? NewestList(survey) : nullptr);
       case kEnter: {
         KEEL_ASSIGN_OR_RETURN(Joined joined, FindInCluster(config_, *NewestList(survey)));
         WarnOfPassedOverArchive(NewestList(survey));
@@ -331,15 +331,20 @@ class Lobby {
         {{"data-dir", config_.data_dir}, {"other-data-dir", dir}});
   }
 
-  // The member `is_first` if its cluster does not exist yet.
-  absl::Status Found(bool is_first) {
+  // `member` is of the cluster if that exists already, and otherwise null.
+  absl::Status Found(const joining::Standing* member) {
     WarnOfPassedOverPath();
-    const bool heeds_archive = is_first && !config_.archive_dir.empty() && !MayFormEmpty(config_);
-    KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Create(std::nullopt));
-    if (heeds_archive)
-      member.join_file->Update([](joining::Record& record) { BeginPause(absl::UnixEpoch(), 0, &record); })
-          .IgnoreError();
-    return Finish(std::move(member));
+    const bool has_consent = member == nullptr && MayFormEmpty(config_);
+    KEEL_ASSIGN_OR_RETURN(Bootstrapped created, data_.Create(std::nullopt));
+    if (!has_consent) NoteFirstPause(member, created);
+    return Finish(std::move(created));
+  }
+
+  void NoteFirstPause(const joining::Standing* sponsor, const Bootstrapped& member) const {
+    if (config_.archive_dir.empty()) return;
+    const auto joined_at = sponsor != nullptr ? std::optional(sponsor->applied_index()) : std::nullopt;
+    member.join_file->Update([joined_at](joining::Record& record) { BeginFirstPause(joined_at, &record); })
+        .IgnoreError();
   }
 
   // The newcomer may be the last member that can find the one whose place it takes.
@@ -347,6 +352,7 @@ class Lobby {
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Create(std::move(joined)));
     // This only helps after an accident, so a full disk must not stop the start here.
     member.join_file->Update([&sponsor](joining::Record& record) { NoteKnownUrls(sponsor, &record); }).IgnoreError();
+    NoteFirstPause(&sponsor, member);
     return Finish(std::move(member));
   }
 
@@ -413,7 +419,7 @@ class Lobby {
     if (const Decision decision = Decide(situation, survey); decision.step != kFound) {
       KEEL_RETURN_IF_ERROR(Wait(situation, decision.reason, decision.cause));
     } else if (config_.restore_from.empty()) {
-      return Found(/*is_first=*/true);
+      return Found(nullptr);
     } else {
       const absl::Status restored = RestoreFirstState(config_, RevisionLeftInArchives(found, survey), &gone_back_);
       if (restored.ok()) return absl::OkStatus();

@@ -43,8 +43,8 @@ struct ArchiverOptions {
 
   // Returns the bytes that the member's disk can take before writes are refused.
   std::function<uint64_t()> disk_room = [] { return std::numeric_limits<uint64_t>::max(); };
-  // While this returns true, the retention removes nothing.
-  std::function<bool()> holds_retention = [] { return false; };
+  // Returns a RetentionRule::may_remove. Both may be null.
+  std::function<std::function<bool()>()> guard_retention;
   // Asks for a read index. `done` is called once, with true when all that was committed before the call is applied.
   std::function<void(std::function<void(bool ok)> done)> read_index;
 

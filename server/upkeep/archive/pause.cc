@@ -1,5 +1,6 @@
 #include "server/upkeep/archive/pause.h"
 
+#include <iterator>
 #include <map>
 #include <set>
 #include <string>
@@ -10,7 +11,7 @@
 namespace keel::server::archive {
 namespace {
 
-// Returns the sequence numbers at which a run of one directory's files begins or ends, or first passes a pause's entry.
+// Returns the sequence numbers at which a run of one directory's files begins or ends, or first passes a held entry.
 // Where a directory has used the same numbers twice, the count of files shows where one of the runs ends.
 std::set<uint64_t> FindTellingSequences(const NamesBySequence& names, const std::vector<Pause>& pauses) {
   std::set<uint64_t> telling = {names.begin()->first};
@@ -19,7 +20,7 @@ std::set<uint64_t> FindTellingSequences(const NamesBySequence& names, const std:
     if (next == names.end() || next->second.size() < files.size()) telling.insert(sequence);
   }
   for (const Pause& pause : pauses) {
-    const auto is_beyond = [&pause](const FileName& name) { return name.last_index > pause.resumed.index; };
+    const auto is_beyond = [&pause](const FileName& name) { return name.last_index > pause.held_index; };
     const auto first =
         std::ranges::find_if(names, [&](const auto& each) { return std::ranges::any_of(each.second, is_beyond); });
     if (first != names.end()) telling.insert(first->first);
@@ -33,14 +34,26 @@ bool IsByMember(const ArchiveFile* file, const Origin& own) {
   return std::ranges::count(own.member_directories, file->name.directory_id) > 0;
 }
 
-bool IsLost(const ArchiveFile* file, const Origin& own, const Pause& pause, LogTest lacks) {
-  const bool is_own = file->name.directory_id == own.directory_id;
-  // Another member's clock may be slow, so its files count only if a recovery has left this member out.
-  if (!is_own && IsByMember(file, own))
+// Returns a time by which the file's last entry was committed, also by the clock of its leader, which may be ahead.
+absl::Time CommittedBy(const ArchiveFile* file, const FileList& files, const Origin& own, const Pause& pause) {
+  if (file->name.directory_id == own.directory_id)
+    return EndIndex(file) > pause.held_index ? EndTime(file) : absl::InfiniteFuture();
+  // A member that this one has replaced has probably had the same clock. Its last file is furthest from an election.
+  const auto is_later = [file](const ArchiveFile* other) {
+    return other->name.directory_id == file->name.directory_id && EndTime(other) > EndTime(file);
+  };
+  if (std::ranges::any_of(files, is_later)) return absl::InfiniteFuture();
+  return EndTime(file) + (file->header.origin.member_name == own.member_name ? absl::ZeroDuration() : kClockSkewMax);
+}
+
+bool IsLost(const ArchiveFile* file, const FileList& files, const Origin& own, const Pause& pause, LogTest lacks) {
+  // Another member checks its own files, and its clock may be slow. They count only if a recovery has left this one
+  // out.
+  if (file->name.directory_id != own.directory_id && IsByMember(file, own))
     return EndTime(file) > pause.from && HasGoneOnWithout(file, own.directory_id, pause.resumed.revision);
   const Position& end = file->header.last.position;
   return IsWithin(EndTime(file), pause) && (end.index > pause.resumed.index || !MayPrecede(end, pause.resumed) ||
-                                            lacks(end, is_own ? EndTime(file) : absl::InfiniteFuture()));
+                                            lacks(end, CommittedBy(file, files, own, pause)));
 }
 
 }  // namespace
@@ -63,18 +76,20 @@ absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pau
 }
 
 std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause, LogTest lacks) {
-  const auto is_own_cluster = [&own](const ArchiveFile* file) {
+  const auto is_own_cluster = [&](const ArchiveFile* file) {
+    if (pause.ends_by_joining) return file->name.cluster_id == own.cluster_id;
     return IsByMember(file, own) || KnowsDirectory(file, own.directory_id);
   };
   FileList lost;
   for (const History& history : catalog.histories) {
-    FileList files = UsableFilesOf(history);
+    const FileList files = UsableFilesOf(history);
     if (std::ranges::any_of(files, is_own_cluster)) {
-      std::erase_if(files, [&](const ArchiveFile* file) { return !IsLost(file, own, pause, lacks); });
-    } else if (HighestRevisionOf(history) <= 1 || !IsWithin(BeginTime(std::ranges::min(files, {}, EndTime)), pause)) {
-      continue;
+      std::ranges::copy_if(files, std::back_inserter(lost),
+                           [&](const ArchiveFile* file) { return IsLost(file, files, own, pause, lacks); });
+    } else if (!pause.ends_by_joining && HighestRevisionOf(history) > 1 &&
+               IsWithin(BeginTime(std::ranges::min(files, {}, EndTime)), pause)) {
+      lost.insert(lost.end(), files.begin(), files.end());
     }
-    lost.insert(lost.end(), files.begin(), files.end());
   }
   return lost.empty() ? std::nullopt : std::optional(std::ranges::max(lost, {}, EndTime)->header.last);
 }

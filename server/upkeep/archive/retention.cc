@@ -154,6 +154,7 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
     if (expired.empty()) break;
     pruned->is_paused = !branches->Admits(&*base) || HasBaseOfReturnedSide(expired, rule);
     if (pruned->is_paused) continue;
+    if (rule.may_remove && !rule.may_remove()) break;
     // Verifies this base before removing older files, because restores will depend on it.
     KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &*base));
     if (!base->is_usable()) {

@@ -3,6 +3,7 @@
 // Removes from an archive what no restore within the retention period needs.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,8 @@ struct RetentionRule {
   absl::Time last_base = absl::InfiniteFuture();  // The member took its last base then. A later one is a copy's.
   // The member has stored a base of that time. With only earlier ones, its latest pieces may have none.
   absl::Time stored_base = absl::InfinitePast();
+  // It is asked after the listing, if files have expired. It may block, and must own all that it uses. It may be null.
+  std::function<bool()> may_remove = nullptr;
 };
 
 struct Pruned {

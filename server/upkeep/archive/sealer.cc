@@ -338,7 +338,7 @@ void Sealer::StartJob() {
   }
   // Schedules retention even if nothing expires, because it also detects a directory that has lost files.
   if (parts_.uploader->TakeDoubt()) pruned_at_ = absl::InfinitePast();
-  const bool expires = options_.retention > absl::ZeroDuration() && !options_.holds_retention();
+  const bool expires = options_.retention > absl::ZeroDuration();
   const bool is_due = retention_retry_.is_failing() || now - pruned_at_ >= RetentionPeriod(options_);
   if (!options_.dir.empty() && is_due && retention_retry_.IsDue(now)) {
     pruned_at_ = now;
@@ -348,6 +348,7 @@ void Sealer::StartJob() {
                      .now = time_of_day,
                      .last_base = job.base.has_value() ? job.base->header.first.time : progress_.base_taken};
     job.retention->stored_base = std::min(job.retention->last_base, progress_.base_taken);
+    if (options_.guard_retention) job.retention->may_remove = options_.guard_retention();
   }
   has_job_ = job.base.has_value() || job.retention.has_value();
   if (has_job_) parts_.base_writer->Enqueue(std::move(job));

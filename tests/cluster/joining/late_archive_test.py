@@ -9,7 +9,7 @@ from backups import restore_flags
 from harness import KEELCTL, b64, must, run, write
 from members import lose
 from older_copies_test import copy, without_notes
-from outage_test import OutageCase, kill
+from outage_test import QUICK, OutageCase, kill
 
 FLAGS = "--archive-dir=archive", "--archive-interval=100ms"
 PASSED_OVER = "keel_archive_passed_over_info"
@@ -109,6 +109,22 @@ class LateArchiveTest(ArchiveCase):
         self.finds(reached, a)
         self.wait(lambda: self.put(a, "new") or len(glob.glob("archive/*.base")) > 6)
         self.assertLessEqual({name for name in lost if not name.startswith(".")}, set(os.listdir("archive")))
+
+    def test_many_starts_and_expired_bases_before_the_mount_hide_no_write(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        a.set("--archive-base-interval=1s", "--archive-retention=1s")
+        reached = self.roll_back([a], unmount_archive)
+        lost = {name for name in os.listdir("away") if not name.startswith(".")}
+        for _ in range(20):
+            a.stop()
+            self.archive(*self.launch(a), "new")
+        earlier = set(glob.glob("archive/*.base"))
+        self.wait(lambda: self.put(a, "new") or earlier.isdisjoint(glob.glob("archive/*.base")))
+        a.pause()
+        shutil.copytree("archive", "away", dirs_exist_ok=True)
+        bring_archive_back(a)
+        self.finds(reached, a)
+        self.assertLessEqual(lost, set(os.listdir("archive")))
 
     def test_both_sides_of_a_late_mount_can_be_restored(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
@@ -238,6 +254,22 @@ class PartlyArchivingTest(ArchiveCase):
         kill(*members)
         without_notes(*members)
         self.launch(a, b)
+        for _ in range(20):
+            self.put(a, "new")
+        self.assertEqual(self.restored_keys(self.finds(reached, *self.launch(c))), ["early", "kept"])
+
+    def test_the_successor_of_the_member_that_archives_finds_its_lost_writes(self):
+        a, b, c = members = self.members(3, *QUICK)
+        c.set(*FLAGS)
+        self.archive(self.launch(*members)[2], "early")
+        for member in members:
+            member.stop()
+        for member in a, b:
+            shutil.copytree(member.name, member.name + ".copy")
+        reached = self.archive(self.launch(*members)[2], "kept")
+        kill(a, b)
+        lose(c)
+        self.launch(*without_notes(a, b))
         for _ in range(20):
             self.put(a, "new")
         self.assertEqual(self.restored_keys(self.finds(reached, *self.launch(c))), ["early", "kept"])

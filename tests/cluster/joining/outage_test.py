@@ -187,7 +187,7 @@ class PassingFaultTest(OutageCase):
         shutil.rmtree("archive")
         os.rename("volume", "archive")
         self.launch(a)
-        self.wait(lambda: "the archive has lost files of this member" in a.log())
+        self.wait(lambda: "the archive has lost" in a.log()[a.log_start:])
         revision = archive("late")
         self.wait(lambda: a.ctl("restore", "--from=archive", f"--to-revision={revision}", "--data-dir=restored").returncode == 0)
 
@@ -562,7 +562,7 @@ class ConsentTest(OutageCase):
         self.wait(lambda: all(member.metric("keel_archive_lag_seconds") == 0 for member in (a, b)))
         kill(a, b)
         c.launch()
-        token, expiry = self.advice(r"restore the --archive-dir of n11.*unusable, write (\S+)(-\d{12}) ", c).groups()
+        token, expiry = self.advice(r"restore the --archive-dir of n11.*before entry \d+, write (\S+)(-\d{12}) ", c).groups()
         write("token", token + "-202001010000")
         self.says(c, "the token that is set now has expired")
         write("token", token + expiry)

@@ -11,7 +11,7 @@ class PauseTest : public ::testing::Test {
   static constexpr uint64_t kOwn = 1;
   static constexpr uint64_t kFellow = 2;
   static constexpr uint64_t kStranger = 3;
-  static constexpr uint64_t kReplacedIndex = 9;
+  static constexpr uint64_t kReplacedIndex = 9;  // The term of the cluster's entry has begun at second 190.
 
   static ArchiveFile File(uint64_t directory, int second, Position position, std::vector<uint64_t> members,
                           int uptime = 0) {
@@ -21,14 +21,17 @@ class PauseTest : public ::testing::Test {
     return {.name = FileName::Of(header), .checked = Checked::kHeader, .header = header};
   }
   // Returns the lost revision that these files of one cluster show, or zero.
-  static int64_t Lost(std::vector<ArchiveFile> files) {
+  int64_t Lost(std::vector<ArchiveFile> files) const {
     const Origin own{.directory_id = kOwn, .member_directories = {kOwn, kFellow}};
-    const Pause pause{absl::FromUnixSeconds(100), absl::FromUnixSeconds(200), {12, 3, 5}};
-    const auto lacks = [](const Position& entry, absl::Time) { return entry.index == kReplacedIndex; };
-    return FindLostWrites({.histories = {{.files = std::move(files)}}}, own, pause, lacks)
+    const auto lacks = [](const Position& entry, absl::Time committed_by) {
+      return entry.index == kReplacedIndex && committed_by < absl::FromUnixSeconds(190);
+    };
+    return FindLostWrites({.histories = {{.files = std::move(files)}}}, own, pause_, lacks)
         .value_or(Moment())
         .position.revision;
   }
+
+  Pause pause_{absl::FromUnixSeconds(100), absl::FromUnixSeconds(200), {12, 3, 5}};
 };
 
 TEST_F(PauseTest, AnyFileOfTheDirectoryFromThePauseMustPrecedeTheRead) {
@@ -52,10 +55,25 @@ TEST_F(PauseTest, AMemberThatOnlyACopyHasAddedCounts) {
 
 TEST_F(PauseTest, AnEntryBeforeTheReadCountsIfTheLogHasAnotherOne) {
   EXPECT_EQ(Lost({File(kOwn, 150, {kReplacedIndex, 3, 5}, {kOwn})}), 5);
+  pause_.held_index = kReplacedIndex;  // Then the leader's clock is ahead.
+  EXPECT_EQ(Lost({File(kOwn, 150, {kReplacedIndex, 3, 5}, {kOwn})}), 0);
+}
+
+TEST_F(PauseTest, AJoinerChecksTheLastFileOfAFormerMemberButNoOtherCluster) {
+  pause_.ends_by_joining = true;
+  ArchiveFile former = File(kStranger, 150, {kReplacedIndex, 3, 5}, {kStranger});
+  EXPECT_EQ(Lost({former}), 5);
+  EXPECT_EQ(Lost({former, File(kStranger, 195, {10, 3, 5}, {kStranger})}), 0);
+  former.header.origin.member_name = "with another clock";
+  EXPECT_EQ(Lost({former}), 0);
+  former.header.last.time -= absl::Seconds(30);
+  EXPECT_EQ(Lost({former}), 5);
+  former.name.cluster_id = 1;
+  EXPECT_EQ(Lost({former}), 0);
 }
 
 TEST_F(PauseTest, AnotherClusterCountsIfItHasBegunInThePauseAndHasData) {
-  const auto cluster = [](int first, int uptime, int64_t revision) {
+  const auto cluster = [this](int first, int uptime, int64_t revision) {
     return Lost({File(kStranger, first, {1, 1, 1}, {}, uptime), File(kStranger, 300, {3, 1, revision}, {})});
   };
   EXPECT_EQ(cluster(150, 0, 2), 2);
