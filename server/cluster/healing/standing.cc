@@ -369,7 +369,10 @@ const Standing* Fellows::BestVoter() const {
 }
 
 bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const {
-  if (member.superseded_start() != 0 && !member.is_outside()) return !HaveGoneOnWithout(member);
+  if (member.superseded_start() != 0 && !member.is_outside()) {
+    if (!HaveGoneOnWithout(member)) return true;
+    if (CanVote(best)) return false;
+  }
   const uint64_t held = LastValidIndex(best);
   if (std::max(member.archived_index(), member.later_state_index()) > held || member.archive_has_later_history())
     return true;

@@ -272,7 +272,8 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
                     "only those of the member whose key the restore has");
     if (best != nullptr) {
       absl::StrAppend(&way->advice,
-                      ". If files are damaged, the restore says how far it can go. Only if it ends before entry ",
+                      ". If files are damaged, the restore says how far it can go. Only if the archive is unusable, or "
+                      "ends before entry ",
                       valid, ", ", CommandOf(*way, token_file), ". That loses any write after that entry");
     }
   }

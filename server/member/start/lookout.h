@@ -91,8 +91,8 @@ class Lookout {
   std::tuple<bool, uint64_t, size_t> noted_milestone_;  // Catching up, a rollback and a new member are noted at once.
   absl::Time noted_at_;
   std::map<uint64_t, absl::Time> connected_at_;  // When each member was last connected.
-  bool is_in_outage_ = true;  // The current recovery token may have been advised.
-  bool stands_back_ = false;  // As in TurnStep.
+  bool is_in_outage_ = true;                     // The current recovery token may have been advised.
+  bool stands_back_ = false;                     // As in TurnStep.
   bool has_warned_of_flags_ = false;
   absl::Time next_look_at_former_urls_ = absl::InfinitePast();
   absl::Time surveyed_at_ = absl::InfinitePast();

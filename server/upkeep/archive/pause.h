@@ -12,8 +12,8 @@ namespace keel::server::archive {
 // A time in which one member has not served. The times are by that member's clock.
 struct Pause {
   absl::Time from;
-  absl::Time until;  // A read began at this time.
-  Position resumed;  // The member had this position after the read. The hash is not set.
+  absl::Time until;         // A read began at this time.
+  Position resumed;         // The member had this position after the read. The hash is not set.
   uint64_t held_index = 0;  // The member had this entry before the pause.
   // The member has joined its cluster. Former members' files then count, and other clusters' do not.
   bool ends_by_joining = false;

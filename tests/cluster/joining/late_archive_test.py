@@ -160,7 +160,7 @@ class LateArchiveTest(ArchiveCase):
         take_archive_down()
         self.launch(*without_notes(a), b, c)
         bring_archive_back(a)
-        first = sorted(glob.glob("archive/*.piece"))[-1]
+        first = max(glob.glob("archive/*.piece"))
         self.wait(lambda: self.put(a, "new") or not os.path.exists(first))
         self.assertEqual(a.metric(PASSED_OVER), 0)
 
