@@ -89,7 +89,7 @@ std::optional<joining::PassedOver> FindPassedOver(const archive::Catalog& catalo
 }  // namespace
 
 void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record) {
-  if (IsPaused(*record) || record->has_passed_over()) return;
+  if (IsPaused(*record)) return;
   if (auto& pauses = *record->mutable_pauses(); pauses.size() >= kPausesMax) {
     // A longer pause hides no write. The first one stays as it is, because it may be of another kind.
     pauses[2].set_from(std::min(pauses[1].from(), pauses[2].from()));
@@ -101,10 +101,12 @@ void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record) {
   pause.set_held_index(held_index);
 }
 
-void BeginFirstPause(std::optional<uint64_t> joined_at, joining::Record* record) {
+void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record) {
   ForgetPauses(record);
-  BeginPause(absl::UnixEpoch(), joined_at.value_or(0), record);
-  record->mutable_pauses(0)->set_ends_by_joining(joined_at.has_value());
+  BeginPause(absl::UnixEpoch(), sponsor != nullptr ? sponsor->applied_index() : 0, record);
+  if (sponsor == nullptr) return;
+  record->mutable_pauses(0)->set_ends_by_joining(true);
+  *record->mutable_pauses(0)->mutable_ancestry() = sponsor->ancestry();
 }
 
 void ForgetPauses(joining::Record* record) {
@@ -152,7 +154,7 @@ absl::Duration ArchiveAudit::Step() {
   } else if (!record.pauses().empty() && !record.has_owed_rollback()) {
     Look(record);
   }
-  if (record.has_passed_over() && !std::exchange(has_warned_, true)) {
+  if (const int64_t time = record.passed_over().archived_by(); std::exchange(warned_of_, time) != time && time != 0) {
     Metrics::Labels labels = LabelsOf(record);
     KEEL_LOG_ERROR(
         "the archive has writes that this cluster lacks, so no file expires; run `keelctl doctor`",
@@ -256,7 +258,10 @@ std::function<ArchiveAudit::Finding()> ArchiveAudit::Comparison(const joining::R
   const uint64_t consent_index = rollback.is_unasked() ? 0 : rollback.index();
   for (const joining::Pause& pause : record.pauses()) {
     archive::Pause& added = member.pauses.emplace_back(PauseOf(pause));
-    if (pause.ends_by_joining()) added.from = FirstElectionFrom(member.ancestry, consent_index);
+    if (!pause.ends_by_joining()) continue;
+    member.ancestry = MergeAncestries(pause.ancestry(), member.ancestry);
+    const absl::Time known_from = FirstElectionFrom(member.ancestry, consent_index);
+    added.from = pause.from() != 0 ? std::min(added.from, known_from) : known_from;
   }
   return [member, place = config_.archive_dir]() -> Finding {
     KEEL_ASSIGN_OR_RETURN(const archive::Catalog catalog,

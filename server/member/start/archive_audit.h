@@ -20,8 +20,8 @@ namespace keel::server {
 // Notes that the member has not served since `from`, when it had that entry. An earlier pause that has not ended goes
 // on.
 void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record);
-// Does the same for the time before a first start. The cluster has had the entry `joined_at` if the member joins one.
-void BeginFirstPause(std::optional<uint64_t> joined_at, joining::Record* record);
+// Does the same for the time before a first start. `sponsor` is of the cluster, or null if that is new too.
+void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record);
 // Call it when the operator gives up what the archive may have beyond the member's data.
 void ForgetPauses(joining::Record* record);
 
@@ -63,7 +63,7 @@ class ArchiveAudit {
   // Only the job uses these.
   absl::Time served_at_;   // The member last had a leader then, by the wall clock.
   absl::Time resumed_at_;  // The last pause ended then, by the monotonic clock.
-  bool has_warned_ = false;
+  int64_t warned_of_ = 0;  // As PassedOver.archived_by.
   DetachedTasks looks_;
   Job job_{"archive-audit", [this] { return Step(); }};
 };

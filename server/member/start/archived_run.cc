@@ -134,6 +134,8 @@ absl::Time LastRunEnd(const Config& config, const joining::Record& record) {
                   ReadProgress(config).sealed.value_or(archive::Moment()).time);
 }
 
+bool HasArchived(const Config& config) { return ReadProgress(config).sealed.has_value(); }
+
 std::string ArchivedRun::FindPassedOver(const joining::Standing& member) {
   if (config_.archive_dir.empty() || !config_.restore_from.empty() || MayFormEmpty(config_) ||
       member.rollback_index() != 0)

@@ -22,6 +22,8 @@ namespace keel::server {
 // Returns until when the data directory is known to have been in use, or the epoch before its first start.
 absl::Time LastRunEnd(const Config& config, const joining::Record& record);
 
+bool HasArchived(const Config& config);
+
 // Looks into --archive-dir once for each directory that a start finds. Not thread-safe.
 class ArchivedRun {
  public:

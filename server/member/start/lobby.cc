@@ -294,10 +294,15 @@ class Lobby {
     const bool gives_writes_up =
         config_.archive_dir.empty() || decision.step == kRecover || decision.accepts_loss || decision.drops_fork;
     const absl::Time from = LastRunEnd(config_, data_.join_file().record());
+    const bool begins_to_archive = !gives_writes_up && !HasArchived(config_);
     const auto note = [&](joining::Record& record) {
       if (gives_writes_up) return ForgetPauses(&record);
-      if (from != absl::UnixEpoch() && TenureOf(fellows).since > absl::ToUnixMicros(from))
-        BeginPause(from, fellows.all().front()->last_index(), &record);
+      // A side that has served all the while has lost nothing in the pause.
+      if (from == absl::UnixEpoch() || (TenureOf(fellows).since <= absl::ToUnixMicros(from) && !begins_to_archive))
+        return;
+      const bool is_first = record.pauses().empty();
+      BeginPause(from, fellows.all().front()->last_index(), &record);
+      if (begins_to_archive && is_first) record.mutable_pauses(0)->set_ends_by_joining(true);
     };
     data_.join_file().Update(note).IgnoreError();
   }
@@ -342,9 +347,7 @@ class Lobby {
 
   void NoteFirstPause(const joining::Standing* sponsor, const Bootstrapped& member) const {
     if (config_.archive_dir.empty()) return;
-    const auto joined_at = sponsor != nullptr ? std::optional(sponsor->applied_index()) : std::nullopt;
-    member.join_file->Update([joined_at](joining::Record& record) { BeginFirstPause(joined_at, &record); })
-        .IgnoreError();
+    member.join_file->Update([sponsor](joining::Record& record) { BeginFirstPause(sponsor, &record); }).IgnoreError();
   }
 
   // The newcomer may be the last member that can find the one whose place it takes.

@@ -34,26 +34,18 @@ bool IsByMember(const ArchiveFile* file, const Origin& own) {
   return std::ranges::count(own.member_directories, file->name.directory_id) > 0;
 }
 
-// Returns a time by which the file's last entry was committed, also by the clock of its leader, which may be ahead.
-absl::Time CommittedBy(const ArchiveFile* file, const FileList& files, const Origin& own, const Pause& pause) {
-  if (file->name.directory_id == own.directory_id)
-    return EndIndex(file) > pause.held_index ? EndTime(file) : absl::InfiniteFuture();
-  // A member that this one has replaced has probably had the same clock. Its last file is furthest from an election.
-  const auto is_later = [file](const ArchiveFile* other) {
-    return other->name.directory_id == file->name.directory_id && EndTime(other) > EndTime(file);
-  };
-  if (std::ranges::any_of(files, is_later)) return absl::InfiniteFuture();
-  return EndTime(file) + (file->header.origin.member_name == own.member_name ? absl::ZeroDuration() : kClockSkewMax);
-}
-
-bool IsLost(const ArchiveFile* file, const FileList& files, const Origin& own, const Pause& pause, LogTest lacks) {
-  // Another member checks its own files, and its clock may be slow. They count only if a recovery has left this one
-  // out.
-  if (file->name.directory_id != own.directory_id && IsByMember(file, own))
+bool IsLost(const ArchiveFile* file, const Origin& own, const Pause& pause, LogTest lacks) {
+  const bool is_own = file->name.directory_id == own.directory_id;
+  // Another member checks its own files. They count here only if a recovery has left this member out.
+  if (!is_own && IsByMember(file, own))
     return EndTime(file) > pause.from && HasGoneOnWithout(file, own.directory_id, pause.resumed.revision);
+  if (!IsWithin(EndTime(file), pause)) return false;
+  // A former member's clock may have been slow. A leader's may be fast, which cannot make a held entry a lost one.
+  const absl::Time committed_by = EndTime(file) + (is_own ? absl::ZeroDuration() : kClockSkewMax);
+  const bool was_held = is_own && EndIndex(file) <= pause.held_index;
   const Position& end = file->header.last.position;
-  return IsWithin(EndTime(file), pause) && (end.index > pause.resumed.index || !MayPrecede(end, pause.resumed) ||
-                                            lacks(end, CommittedBy(file, files, own, pause)));
+  const bool is_beyond = end.index > pause.resumed.index || !MayPrecede(end, pause.resumed);
+  return (is_beyond && committed_by < pause.until) || lacks(end, was_held ? absl::InfiniteFuture() : committed_by);
 }
 
 }  // namespace
@@ -85,7 +77,7 @@ std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, 
     const FileList files = UsableFilesOf(history);
     if (std::ranges::any_of(files, is_own_cluster)) {
       std::ranges::copy_if(files, std::back_inserter(lost),
-                           [&](const ArchiveFile* file) { return IsLost(file, files, own, pause, lacks); });
+                           [&](const ArchiveFile* file) { return IsLost(file, own, pause, lacks); });
     } else if (!pause.ends_by_joining && HighestRevisionOf(history) > 1 &&
                IsWithin(BeginTime(std::ranges::min(files, {}, EndTime)), pause)) {
       lost.insert(lost.end(), files.begin(), files.end());

@@ -15,7 +15,7 @@ struct Pause {
   absl::Time until;         // A read began at this time.
   Position resumed;         // The member had this position after the read. The hash is not set.
   uint64_t held_index = 0;  // The member had this entry before the pause.
-  // The member has joined its cluster. Former members' files then count, and other clusters' do not.
+  // The member has not archived before. Former members' files then count, and other clusters' do not.
   bool ends_by_joining = false;
 };
 

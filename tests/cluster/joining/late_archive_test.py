@@ -6,9 +6,9 @@ import os
 import shutil
 
 from backups import restore_flags
-from harness import KEELCTL, b64, must, run, write
-from members import lose
-from older_copies_test import copy, without_notes
+from harness import KEELCTL, b64, must, remove_note, run, write
+from members import listed, lose
+from older_copies_test import copy, put_back, without_notes
 from outage_test import QUICK, OutageCase, kill
 
 FLAGS = "--archive-dir=archive", "--archive-interval=100ms"
@@ -47,7 +47,7 @@ class ArchiveCase(OutageCase):
     def finds(self, revision, *members):
         """Returns the flag with which the advice restores the lost writes."""
         for member in members:
-            found = self.advice(rf"has found writes in its archive .* revision {revision},.*\n.*(--archived-by=\S+);", member)
+            found = self.advice(rf"has found writes in its archive .* revision {revision},.*\n.*(--archived-by=\S+)", member)
         return found[1]
 
     def restored_keys(self, *flags):
@@ -134,6 +134,19 @@ class LateArchiveTest(ArchiveCase):
         self.assertEqual(self.restored_keys(self.finds(reached, a)), ["early", "kept"])
         self.wait(lambda: len(glob.glob("archive/*.base")) > 1)
         self.assertIn("name a later time", run(KEELCTL, "restore", "--from=archive", "--archived-by=@1", "--data-dir=x").text)
+
+    def test_a_standing_finding_does_not_hide_the_next_loss(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        for _ in range(2):
+            reached = self.roll_back([a], take_archive_down)
+            bring_archive_back(a)
+            self.finds(reached, a)
+            a.stop()
+            put_back(a)
+            a.set(f"--data-dir={a.name}")
+            remove_note(a.name + ".copy")
+            remove_note(a.name)
+            self.launch(a)
 
     def test_one_lost_write_without_a_revision_is_found(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
@@ -258,21 +271,38 @@ class PartlyArchivingTest(ArchiveCase):
             self.put(a, "new")
         self.assertEqual(self.restored_keys(self.finds(reached, *self.launch(c))), ["early", "kept"])
 
-    def test_the_successor_of_the_member_that_archives_finds_its_lost_writes(self):
-        a, b, c = members = self.members(3, *QUICK)
-        c.set(*FLAGS)
-        self.archive(self.launch(*members)[2], "early")
-        for member in members:
-            member.stop()
-        for member in a, b:
-            shutil.copytree(member.name, member.name + ".copy")
-        reached = self.archive(self.launch(*members)[2], "kept")
-        kill(a, b)
-        lose(c)
-        self.launch(*without_notes(a, b))
+    def lose_archivist(self, *members):
+        """Loses the last member, and starts the others on older machines. Returns the revision that they have lost."""
+        *others, archivist = members
+        archivist.set(*FLAGS)
+        self.launch(*members[:3])
+        self.launch(*members[3:])
+        self.archive(archivist, "early")
+        self.assertTrue(all(self.has(member, "early") for member in members))
+        copy(*others)
+        reached = self.archive(archivist, "kept")
+        kill(*others)
+        lose(archivist)
+        self.launch(*without_notes(*others))
         for _ in range(20):
-            self.put(a, "new")
-        self.assertEqual(self.restored_keys(self.finds(reached, *self.launch(c))), ["early", "kept"])
+            self.put(others[0], "new")
+        return reached
+
+    def test_the_successor_of_a_voter_or_an_observer_finds_its_lost_writes(self):
+        for count in 3, 4:
+            shutil.rmtree("archive", ignore_errors=True)
+            members = self.members(count, *QUICK)
+            reached = self.lose_archivist(*members)
+            self.assertEqual(self.restored_keys(self.finds(reached, *self.launch(members[-1]))), ["early", "kept"])
+            kill(*members)
+
+    def test_a_member_that_begins_to_archive_finds_the_lost_writes_of_a_removed_one(self):
+        a, _, c = members = self.static(3)
+        reached = self.lose_archivist(*members)
+        a.stop()
+        a.set(*FLAGS)
+        self.launch(a)[0].do("member", "remove", f"{int(listed(a)[c.name]['ID']):x}")
+        self.finds(reached, a)
 
     def test_members_that_have_served_beside_a_rehearsal_do_not_wait_for_it(self):
         a, b, c = members = self.three_with_one_archive()

@@ -251,14 +251,16 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
     if (lost.empty()) continue;
     findings.push_back(
         {Severity::kProblem, "gone back",
-         absl::StrCat(Named(member),
-                      " has found writes in its archive that this cluster lacks, such as their revision ",
-                      lost["revision"], ", so no file expires"),
-         absl::StrCat("to keep them, stop the clients, save a snapshot, and run `keelctl restore` with --history if "
-                      "`keelctl archive status` lists them apart from this cluster's, or else with --archived-by=",
-                      lost["archived_by"],
-                      "; to give them up, start this member once without --archive-dir and any --archive-recipient, "
-                      "and restart the clients that hold locks or watches (docs/outage.md, \"Older copies\")")});
+         absl::StrCat(
+             Named(member),
+             " has found writes in its archive that this cluster lacks, to keys, users or leases at their revision ",
+             lost["revision"], ", so no file expires"),
+         absl::StrCat(
+             "to keep them, stop the clients, save a snapshot, and run `keelctl restore` with --history if "
+             "`keelctl archive status` lists them apart from this cluster's, or else with --archived-by=",
+             lost["archived_by"],
+             " alone; to give them up, start this member once without --archive-dir and any --archive-recipient, "
+             "and restart the clients that hold locks or watches (docs/outage.md, \"Older copies\")")});
   }
   for (const MemberFacts& member : facts.members) {
     const std::string url = InfoOf(member, "keel_second_leader_info")["url"];

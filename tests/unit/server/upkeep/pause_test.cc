@@ -49,8 +49,8 @@ TEST_F(PauseTest, AFellowsFileCountsOnlyAfterARecovery) {
 }
 
 TEST_F(PauseTest, AMemberThatOnlyACopyHasAddedCounts) {
-  EXPECT_EQ(Lost({File(kStranger, 150, {20, 3, 9}, {kOwn, kStranger})}), 9);
-  EXPECT_EQ(Lost({File(kStranger, 150, {10, 2, 4}, {kOwn, kStranger})}), 0);
+  EXPECT_EQ(Lost({File(kStranger, 120, {20, 3, 9}, {kOwn, kStranger})}), 9);
+  EXPECT_EQ(Lost({File(kStranger, 120, {10, 2, 4}, {kOwn, kStranger})}), 0);
 }
 
 TEST_F(PauseTest, AnEntryBeforeTheReadCountsIfTheLogHasAnotherOne) {
@@ -59,17 +59,15 @@ TEST_F(PauseTest, AnEntryBeforeTheReadCountsIfTheLogHasAnotherOne) {
   EXPECT_EQ(Lost({File(kOwn, 150, {kReplacedIndex, 3, 5}, {kOwn})}), 0);
 }
 
-TEST_F(PauseTest, AJoinerChecksTheLastFileOfAFormerMemberButNoOtherCluster) {
+TEST_F(PauseTest, AJoinerAllowsForTheClockOfAFormerMemberAndChecksNoOtherCluster) {
   pause_.ends_by_joining = true;
-  ArchiveFile former = File(kStranger, 150, {kReplacedIndex, 3, 5}, {kStranger});
-  EXPECT_EQ(Lost({former}), 5);
-  EXPECT_EQ(Lost({former, File(kStranger, 195, {10, 3, 5}, {kStranger})}), 0);
-  former.header.origin.member_name = "with another clock";
-  EXPECT_EQ(Lost({former}), 0);
-  former.header.last.time -= absl::Seconds(30);
-  EXPECT_EQ(Lost({former}), 5);
-  former.name.cluster_id = 1;
-  EXPECT_EQ(Lost({former}), 0);
+  for (const Position& end : {Position{kReplacedIndex, 3, 5}, Position{20, 3, 5}}) {
+    EXPECT_EQ(Lost({File(kStranger, 150, end, {kStranger})}), 0);
+    ArchiveFile former = File(kStranger, 120, end, {kStranger});
+    EXPECT_EQ(Lost({former}), 5);
+    former.name.cluster_id = 1;
+    EXPECT_EQ(Lost({former}), 0);
+  }
 }
 
 TEST_F(PauseTest, AnotherClusterCountsIfItHasBegunInThePauseAndHasData) {
