@@ -16,8 +16,9 @@ absl::Status LiveAncestry::NoteLeader(raft::Term term, uint64_t process, const s
   led_term_ = term;
   leader_process_ = process;
   leaders_ancestry_ = its_ancestry;
-  // The term may be old. Only a leader that sends its ancestry corrects the time then.
-  led_since_ = its_ancestry.empty() ? 0 : absl::ToUnixMicros(absl::Now());
+  // The term may be old. Only a leader that sends its ancestry corrects the time then, but at a founding none has one.
+  const bool is_founding = EndOf(ancestry_).index <= raft::Index(1);
+  led_since_ = its_ancestry.empty() && !is_founding ? 0 : absl::ToUnixMicros(absl::Now());
   return absl::OkStatus();
 }
 

@@ -180,7 +180,7 @@ class TwoSidesTest(OutageCase):
     def test_a_restore_ends_the_contest(self):
         originals, clones = self.serve_beside_copies("--archive-dir=archive", "--archive-interval=200ms")
         self.put(clones[0], "more")
-        self.wait(lambda: "two sides" in run(KEELCTL, "archive", "status", "archive").text)
+        self.wait(lambda: "two contested sides" in run(KEELCTL, "archive", "status", "archive").text)
         for member in *originals, *clones:
             member.stop()
         history = re.findall(r"--history (\w{16})", run(KEELCTL, "restore", "--from=archive", "--data-dir=refused").text)[0]

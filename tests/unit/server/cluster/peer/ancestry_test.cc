@@ -99,11 +99,15 @@ TEST(AncestryTest, ALateFollowerTakesTheBeginningOfATermFromItsLeader) {
   joining::Ancestry leaders = Committed({{1, 1}, {10, 3}}, 30);
   leaders.mutable_terms(1)->set_began_at(100);
   for (const auto& [hello, began_at] : {std::pair(leaders.SerializeAsString(), 100), std::pair(std::string(), 0)}) {
-    LiveAncestry follower;
+    LiveAncestry follower(Committed({{1, 1}}, 5));
     ASSERT_TRUE(follower.NoteLeader(raft::Term(3), 1, hello).ok());
     follower.NoteCommitted(raft::Index(10), {raft::Term(3), raft::Index(31)});
     EXPECT_EQ(follower.NewestTerm().began_at(), began_at);
   }
+  LiveAncestry founder;
+  ASSERT_TRUE(founder.NoteLeader(raft::Term(2), 1, "").ok());
+  founder.NoteCommitted(raft::Index(2), {raft::Term(2), raft::Index(2)});
+  EXPECT_NE(founder.NewestTerm().began_at(), 0);
 }
 
 }  // namespace
