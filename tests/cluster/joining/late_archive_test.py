@@ -283,11 +283,16 @@ class PartlyArchivingTest(ArchiveCase):
         self.archive(archivist, "early")
         self.assertTrue(all(self.has(member, "early") for member in members))
         copy(*others)
-        reached = self.archive(archivist, "kept")
+        reached = self.archive(archivist, "kept", 30)
+        term = int(archivist.call("maintenance/status")["raftTerm"])
         kill(*others)
         lose(archivist)
         self.launch(*without_notes(*others))
-        for _ in range(20):
+        # The copying may have caused an election. Within one term, only a minute between the sides tells them apart.
+        while int(others[0].call("maintenance/status")["raftTerm"]) <= term:
+            kill(*others)
+            self.launch(*others)
+        for _ in range(40):
             self.put(others[0], "new")
         return reached
 
