@@ -249,7 +249,7 @@ void ArchiveAudit::Conclude(const joining::Record& record, const std::optional<j
 }
 
 std::function<ArchiveAudit::Finding()> ArchiveAudit::Comparison(const joining::Record& record) const {
-  AuditedMember member{.origin = {data_.identity.cluster_id, data_.identity.directory_id, config_.name},
+  AuditedMember member{.origin = {data_.identity.cluster_id, data_.identity.directory_id},
                        .ancestry = data_.ancestry->Get(),
                        .has_static_flags = config_.join.empty()};
   for (const storage::MemberRecord& each : data_.store->members())

@@ -25,10 +25,6 @@ constexpr size_t kLaterFilesReadMax = archive::kBucketReadsMax;
 
 std::string SpoolDir(const Config& config) { return config.data_dir + "/" + archive::kSpoolName; }
 
-archive::Progress ReadProgress(const Config& config) {
-  return archive::Spool(&storage::Disk::Real(), SpoolDir(config)).ReadProgress().value_or(archive::Progress());
-}
-
 void ReadHeaders(const archive::Location& place, std::vector<archive::ArchiveFile>* files) {
   std::vector<archive::ArchiveFile*> unread(files->size());
   std::ranges::transform(*files, unread.begin(), [](archive::ArchiveFile& file) { return &file; });
@@ -128,13 +124,14 @@ int64_t FindStrangersRevision(const archive::Location& place, const std::set<uin
 
 }  // namespace
 
-// A version before 0.4 has not noted its start.
-absl::Time LastRunEnd(const Config& config, const joining::Record& record) {
-  return std::max(absl::FromUnixMicros(record.started_at()),
-                  ReadProgress(config).sealed.value_or(archive::Moment()).time);
+archive::Progress ReadArchiveProgress(const Config& config) {
+  return archive::Spool(&storage::Disk::Real(), SpoolDir(config)).ReadProgress().value_or(archive::Progress());
 }
 
-bool HasArchived(const Config& config) { return ReadProgress(config).sealed.has_value(); }
+// A version before 0.4 has not noted its start.
+absl::Time LastRunEnd(const archive::Progress& progress, const joining::Record& record) {
+  return std::max(absl::FromUnixMicros(record.started_at()), progress.sealed.value_or(archive::Moment()).time);
+}
 
 std::string ArchivedRun::FindPassedOver(const joining::Standing& member) {
   if (config_.archive_dir.empty() || !config_.restore_from.empty() || MayFormEmpty(config_) ||
@@ -193,12 +190,12 @@ void ArchivedRun::Compare(const joining::Record& record, const Bootstrapped& dat
     situation->is_archived = look("empty", find) > 1;  // A member has the first entry before any founding.
   }
   if (!HasState(own)) return;
-  const archive::Progress progress = ReadProgress(config_);
+  const archive::Progress progress = ReadArchiveProgress(config_);
   const archive::FileName held{.cluster_id = own.cluster_id(),
                                .directory_id = own.directory_id(),
                                .sequence = progress.next_sequence - 1,
                                .last_index = own.last_index()};
-  const absl::Time started = LastRunEnd(config_, record);
+  const absl::Time started = LastRunEnd(progress, record);
   const uint64_t forgotten = look("own", [place, held, started, sealed = progress.sealed] {
     return FindForgottenIndex(place, held, started, sealed);
   });

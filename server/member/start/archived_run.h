@@ -16,13 +16,14 @@
 #include "server/member/bootstrap.h"
 #include "server/member/config.h"
 #include "server/transport/net/detached_tasks.h"
+#include "server/upkeep/archive/format.h"
 
 namespace keel::server {
 
+// Returns an empty progress if the directory has not archived, or its spool cannot be read.
+archive::Progress ReadArchiveProgress(const Config& config);
 // Returns until when the data directory is known to have been in use, or the epoch before its first start.
-absl::Time LastRunEnd(const Config& config, const joining::Record& record);
-
-bool HasArchived(const Config& config);
+absl::Time LastRunEnd(const archive::Progress& progress, const joining::Record& record);
 
 // Looks into --archive-dir once for each directory that a start finds. Not thread-safe.
 class ArchivedRun {

@@ -291,15 +291,15 @@ class Lobby {
 
   // The pause only helps after an accident, so a full disk must not stop the start here.
   void NotePause(const Decision& decision, const Fellows& fellows) {
-    const bool gives_writes_up =
-        config_.archive_dir.empty() || decision.step == kRecover || decision.accepts_loss || decision.drops_fork;
-    const absl::Time from = LastRunEnd(config_, data_.join_file().record());
-    const bool begins_to_archive = !gives_writes_up && !HasArchived(config_);
+    if (config_.archive_dir.empty() || decision.step == kRecover || decision.accepts_loss || decision.drops_fork)
+      return data_.join_file().Update([](joining::Record& record) { ForgetPauses(&record); }).IgnoreError();
+    const archive::Progress progress = ReadArchiveProgress(config_);
+    const absl::Time from = LastRunEnd(progress, data_.join_file().record());
+    const bool begins_to_archive = !progress.sealed.has_value();
+    // A side that has served all the while has lost nothing in the pause.
+    if (from == absl::UnixEpoch() || (TenureOf(fellows).since <= absl::ToUnixMicros(from) && !begins_to_archive))
+      return;
     const auto note = [&](joining::Record& record) {
-      if (gives_writes_up) return ForgetPauses(&record);
-      // A side that has served all the while has lost nothing in the pause.
-      if (from == absl::UnixEpoch() || (TenureOf(fellows).since <= absl::ToUnixMicros(from) && !begins_to_archive))
-        return;
       const bool is_first = record.pauses().empty();
       BeginPause(from, fellows.all().front()->last_index(), &record);
       if (begins_to_archive && is_first) record.mutable_pauses(0)->set_ends_by_joining(true);
