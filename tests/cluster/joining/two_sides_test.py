@@ -6,7 +6,7 @@ import shutil
 import time
 
 from backups import restore_flags
-from harness import KEELCTL, must, run
+from harness import KEELCTL, must, read, run
 from members import lose
 from older_copies_test import copy, without_notes
 from outage_test import QUICK, OutageCase, kill, set_aside
@@ -51,6 +51,8 @@ class TwoSidesTest(OutageCase):
         for original, clone in zip(originals, clones):
             shutil.copytree(original.name, clone.name)
         self.put(self.launch(*clones)[0], "other side")
+        # A survey that is still under way would make the sides meet. A member notes new URLs between two surveys.
+        self.wait(lambda: all(each.peer_url in read(f"{clone.name}/JOIN") for clone in clones for each in clones))
         for original in originals:
             original.resume()
         self.put(originals[0])
