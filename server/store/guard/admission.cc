@@ -10,21 +10,33 @@
 #include "server/store/space_alarm.h"
 
 namespace keel::server {
+namespace {
+
+constexpr int kTimeoutsForState = 3;
+
+}  // namespace
 
 Admission::Admission(const Member* member, absl::Duration election_timeout)
     : member_(member),
       election_timeout_(election_timeout),
-      leader_seen_nanos_(absl::ToUnixNanos(member->clock->Now())) {}
+      started_(member->clock->Now()),
+      leader_seen_nanos_(absl::ToUnixNanos(started_)) {}
 
 absl::Status Admission::Admit(const Caller& caller, CallClass call_class) const {
   if (stopped_.load(std::memory_order_acquire)) return errors::kStopped();
   // One that joins has nothing to serve at all until the state comes. By this text clients turn to another member.
   const bool joining = joining_.load(std::memory_order_relaxed);
-  if (joining && !member_->state->bootstrapped()) return errors::kNotForLearners();
+  if (joining && !member_->state->bootstrapped()) {
+    // Clients end a watch for good unless it fails as unavailable.
+    return call_class == CallClass::kStream ? errors::kNotStarted() : errors::kNotForLearners();
+  }
   // Looked at again before it is refused: since the last look it may have been promoted, or what it joined told it that
   // it has no vote.
   const bool may_be_learner = joining || learner_.load(std::memory_order_relaxed);
-  if (call_class != CallClass::kLearnersToo && may_be_learner && member_->IsLearner()) return errors::kNotForLearners();
+  // A voter that replays its log may pass the time in which it was a learner.
+  if (call_class != CallClass::kLearnersToo && may_be_learner && member_->IsLearner() &&
+      !member_->node->status().core.membership.IsVoter(raft::MemberId(member_->member_id)))
+    return errors::kNotForLearners();
   if (!IsUtf8(caller.client_api_version)) return errors::kBadClientVersion();
   if (caller.requires_leader && IsLeaderless()) {
     return errors::kNoLeader();
@@ -34,6 +46,11 @@ absl::Status Admission::Admit(const Caller& caller, CallClass call_class) const 
     return call_class == CallClass::kStream ? errors::kNoLeader() : errors::kNotForLearners();
   }
   return call_class == CallClass::kStream && IsClosed() ? MigratingError() : absl::OkStatus();
+}
+
+bool Admission::ExpectsState() const {
+  return joining_.load(std::memory_order_relaxed) && !stopped_.load(std::memory_order_acquire) &&
+         !member_->state->bootstrapped() && member_->clock->Now() < started_ + kTimeoutsForState * election_timeout_;
 }
 
 bool Admission::IsClosed() const {

@@ -29,11 +29,15 @@ class Admission {
 
   // Before every unary call and at the opening of every stream.
   //   kUnavailable         server stopped | no leader (when the caller requires one, or for a stream on a member that
-  //                        the cluster goes on without: Member::IsSpared)
+  //                        the cluster goes on without: Member::IsSpared) | not started (a stream, without a state)
   //   kFailedPrecondition  rpc not supported for learner, nor for a member that the cluster goes on without; one that
   //                        is joining serves nothing
   //   kInvalidArgument     invalid client api version
   absl::Status Admit(const Caller& caller, CallClass call_class = CallClass::kOrdinary) const;
+
+  // Returns true if the member has only just started without a state. A small one comes at once, so requests wait for
+  // it. Later they are refused, because clients are then better off with another member.
+  bool ExpectsState() const;
 
   // Returns whether a migration keeps clients out. Admit() then refuses streams.
   bool IsClosed() const;
@@ -57,6 +61,7 @@ class Admission {
 
   const Member* const member_;
   const absl::Duration election_timeout_;
+  const absl::Time started_;
   std::atomic<bool> stopped_{false};
   std::atomic<bool> learner_{false};
   std::atomic<bool> joining_{false};

@@ -62,14 +62,34 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     caller_.deadline = std::min(caller_.client_deadline, member_.clock->Now() + member_.limits.request_timeout);
     if (caller_.is_internal) return work_(caller_, std::move(done_));
     caller_.identity = nullptr;
-    if (absl::Status status = parts_.admission->Admit(caller_, terms_.call_class); !status.ok())
-      return done_(std::move(status));
+    AwaitAdmission();
+  }
+
+ private:
+  void AwaitAdmission() {
+    const bool may_wait = terms_.call_class == CallClass::kOrdinary && parts_.admission->ExpectsState();
+    if (absl::Status status = parts_.admission->Admit(caller_, terms_.call_class); !status.ok()) {
+      if (!may_wait || caller_.port_user != nullptr) return done_(std::move(status));
+      return Poll(std::move(status), &RequestGuard::AwaitAdmission, [this](const absl::Status& why) { done_(why); });
+    }
     if (AwaitsCutover()) return done_(MigratingError());
     const absl::Status allowed = CheckRights();
     allowed.ok() ? AwaitGate() : ConfirmRefusal(allowed);
   }
 
- private:
+  // Runs `again` after a pause. If the request cannot wait that long, `refuse` gets the reason instead.
+  void Poll(absl::Status reason, void (RequestGuard::*again)(), std::function<void(const absl::Status&)> refuse) {
+    const absl::Time due = member_.clock->Now() + kGatePoll;
+    if (caller_.is_cancelled() || due + kGatePoll >= caller_.deadline) return refuse(reason);
+    if (caller_.timeline != nullptr) caller_.timeline->was_delayed = true;
+    parts_.refusals->Add(due, caller_.request_bytes, std::move(reason),
+                         [this, due, again, refuse, self = shared_from_this()](const absl::Status& refusal) {
+                           const bool has_left = caller_.has_left != nullptr && *caller_.has_left;
+                           // The call comes early if too many requests wait, or the member stops.
+                           has_left || member_.clock->Now() < due ? refuse(refusal) : (this->*again)();
+                         });
+  }
+
   bool AwaitsCutover() const { return terms_.uses_live_data && parts_.admission->IsClosed(); }
 
   absl::Status CheckRights() {
@@ -118,14 +138,8 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
     const bool must_answer = (caller_.port_user != nullptr && needs_.kind == Needs::Kind::kRead) ||
                              (!caller_.waits_for_grace && !member_.rollback->is_due()) ||
                              member_.rollback->lacks_files();
-    if (must_answer || caller_.is_cancelled() || due + kGatePoll >= caller_.deadline) return Refuse(closed);
-    if (caller_.timeline != nullptr) caller_.timeline->was_delayed = true;
-    parts_.refusals->Add(due, caller_.request_bytes, std::move(closed),
-                         [this, due, self = shared_from_this()](const absl::Status& refusal) {
-                           const bool has_left = caller_.has_left != nullptr && *caller_.has_left;
-                           // The call comes early if too many requests wait, or the member stops.
-                           has_left || member_.clock->Now() < due ? Refuse(refusal) : AwaitGate();
-                         });
+    if (must_answer) return Refuse(closed);
+    Poll(std::move(closed), &RequestGuard::AwaitGate, [this](const absl::Status& why) { Refuse(why); });
   }
 
   // A request that is over a limit of its namespace is refused after a delay.

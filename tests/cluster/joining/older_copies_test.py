@@ -1,5 +1,6 @@
 """Older copies of a majority's directories cost no write that another member still holds (docs/outage.md)."""
 
+import concurrent.futures
 import glob
 import json
 import os
@@ -7,7 +8,7 @@ import pathlib
 import re
 import shutil
 
-from harness import KEELCTL, Server, b64, must, remove_note, write
+from harness import KEELCTL, Server, b64, eventually, must, remove_note, write
 from members import listed, lose
 from outage_test import QUICK, OutageCase, kill, set_aside, spoil_log
 from with_log_test import restore
@@ -509,6 +510,29 @@ class OlderCopiesTest(OutageCase):
         self.advice("the quorum is lost", c)
         self.launch(*without_notes(a, b))
         self.assertTrue(all(map(self.has, members)))
+
+    def test_clients_do_not_take_a_voter_that_awaits_its_state_for_a_learner(self):
+        a, b, c = members = self.launch(*self.static(3, "--election-timeout=2000"))
+        self.put_everywhere("early", *members)
+        copy(a, b)
+        self.put_everywhere("kept", *members)
+        kill(*members)
+        self.put(self.launch(*without_notes(a, b))[0], "other side")
+        c.launch()
+        c.set(self.token_of(c, a, b))
+        c.stop()
+        c.launch()
+        answers = []
+
+        def is_served(method, body):
+            answer = c.send(method, body=body).getresponse().readline().decode()
+            answers.append(answer)
+            return "header" in answer
+
+        calls = ("kv/put", {"key": b64("k")}), ("watch", {"create_request": {"key": b64("k")}})
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(lambda call: eventually(lambda: is_served(*call), ignoring=[OSError]), calls))
+        self.assertNotIn("learner", "".join(answers))
 
     def test_a_lost_state_does_not_cost_the_holder_its_last_entry(self):
         a, b, c = members = self.launch(*self.static(3))

@@ -94,6 +94,11 @@ class FakeNode final : public raft::Node {
     decided(false);
   }
 
+  void SetLearner(bool is_learner) {
+    std::lock_guard<std::mutex> lock(mutex_);
+    is_learner_ = is_learner;
+  }
+
   raft::NodeStatus status() const override {
     std::lock_guard<std::mutex> lock(mutex_);
     raft::NodeStatus status;
@@ -104,7 +109,7 @@ class FakeNode final : public raft::Node {
     status.core.commit = status.core.applied = Last();
     status.core.last = {.term = term_, .index = Last()};
     status.core.first = raft::Index{1};
-    status.core.membership.voters = {self_};
+    (is_learner_ ? status.core.membership.learners : status.core.membership.voters) = {self_};
     for (const raft::MemberId voter : other_voters_) status.core.membership.voters.push_back(voter);
     status.followers = followers_;
     status.core.room = room_;
@@ -279,6 +284,7 @@ class FakeNode final : public raft::Node {
   absl::Duration raft_time_;
   std::vector<raft::FollowerStatus> followers_;
   std::vector<raft::MemberId> other_voters_;
+  bool is_learner_ = false;
   raft::Term term_{1};
   raft::MemberId leader_;
   raft::Index next_;  // Of the next entry.

@@ -108,6 +108,13 @@ TEST(AdmissionTest, LearnersAnswerOnlyWhatTheyMay) {
   EXPECT_THAT(stream->Finish(), Fails(StatusCode::FAILED_PRECONDITION, kText));
 }
 
+TEST(AdmissionTest, AVoterThatHasNotAppliedItsPromotionYetIsNoLearner) {
+  TestMember member({.learner = true});
+  member.node().SetLearner(false);
+  etcdserverpb::PutResponse put;
+  EXPECT_THAT(Put(&member, PutOf("a", "v"), &put), Succeeds());
+}
+
 TEST(AdmissionTest, AfterStopNobodyIsAdmitted) {
   TestMember member;
   member.StopServing();

@@ -158,6 +158,7 @@ class TestMember {
                                 .on_full = [this](auto answer) { space_alarm_->Raise(std::move(answer)); }},
                                store_.get(), proposer_.get(), hub_.get(), leases_.get());
     node_ = std::make_unique<FakeNode>(applier_.get(), id, raft::Index{2});
+    node_->SetLearner(options.learner);
     proposer_->Attach(node_.get());
     leases_->Attach(node_.get(), proposer_.get(), nullptr);
     leases_->Start();
