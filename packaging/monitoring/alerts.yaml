@@ -199,6 +199,13 @@ groups:
         annotations:
           summary: The archive of {{ $labels.instance }} has writes that {{ $labels.job }} lacks.
           description: The members may have started on older copies. `keelctl doctor` says how to go on.
+      - alert: KeelArchiveHeld
+        expr: keel_archive_held{job=~".*keel.*"} > 0 unless on (job) keel_archive_passed_over_info > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: No file expires in the archive of {{ $labels.instance }} of {{ $labels.job }}.
+          description: A member has noted lost writes there. `keelctl doctor` says how to go on.
       - alert: KeelArchiveBaseOld
         expr: time() - keel_archive_last_base_timestamp_seconds{job=~".*keel.*"} > 2 * 24 * 3600
         for: 1h

@@ -96,7 +96,8 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
           .member_name = config.name,
           .data_dir = data.data_dir->path(),
           .scratch_dir = data.data_dir->incoming_dir(),
-          .disk_room = [disk = &data.data_dir->disk()] { return disk->BytesUntilLow(); }};
+          .disk_room = [disk = &data.data_dir->disk()] { return disk->BytesUntilLow(); },
+          .leader_process = [ancestry = data.ancestry](uint64_t term) { return ancestry->LeaderOf(raft::Term(term)); }};
 }
 
 void AddArchiveSeries(const archive::Archiver* archiver, Metrics* metrics) {

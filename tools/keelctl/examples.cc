@@ -197,6 +197,7 @@ keelctl restore --from /backup/keel --to-before-delete /config/leader --name=n1 
 keelctl archive status /backup/keel --quick -w json)"},
     {"keelctl archive verify", R"(keelctl archive verify /backup/keel)"},
     {"keelctl archive prune", R"(keelctl archive prune /backup/keel --retention 168h)"},
+    {"keelctl archive accept-loss", R"(keelctl archive accept-loss /backup/keel)"},
     {"keelctl auth", kFirstUsers},
     {"keelctl auth enable", kFirstUsers},
     {"keelctl auth disable", R"(keelctl auth disable --user root)"},

@@ -107,12 +107,14 @@ std::optional<uint64_t> FindFork(const Ancestry& a, const Ancestry& b) {
   return fork;
 }
 
-bool RulesOut(const Ancestry& ancestry, raft::EntryId entry, absl::Time committed_by) {
+bool RulesOut(const Ancestry& ancestry, raft::EntryId entry, uint64_t leader_process, absl::Time committed_by) {
   Ancestry::Term term;
   term.set_term(entry.term.value());
   term.set_first_index(entry.index.value());
   term.set_last_index(entry.index.value());
+  term.set_leader_process(leader_process);
   const auto began_later = [&](const Ancestry::Term& each) {
+    if (leader_process != 0 && each.leader_process() != 0) return false;
     return each.term() == term.term() && absl::FromUnixMicros(each.began_at()) > committed_by;
   };
   return FindConflict(term, ancestry).has_value() || std::ranges::any_of(ancestry.terms(), began_later);

@@ -38,9 +38,9 @@ void CutAncestry(uint64_t last_index, joining::Ancestry* ancestry);
 // Returns the lowest index at which the two are known to have different entries, or nullopt.
 std::optional<uint64_t> FindFork(const joining::Ancestry& a, const joining::Ancestry& b);
 
-// Returns true if an entry that was committed by that time is not one of the ancestry's. Both sides of a fork may use
-// the same term, which only the times then tell apart.
-bool RulesOut(const joining::Ancestry& ancestry, raft::EntryId entry, absl::Time committed_by);
+// Returns true if an entry that this process has committed by that time is not one of the ancestry's. Both sides of a
+// fork may use the same term. The processes then tell them apart, and only the times if one is unknown, which is zero.
+bool RulesOut(const joining::Ancestry& ancestry, raft::EntryId entry, uint64_t leader_process, absl::Time committed_by);
 
 // These return when the first term after `time`, or the first one that reaches the entry `index`, has begun. They pass
 // over terms without a time, and return the infinite future if none is left.

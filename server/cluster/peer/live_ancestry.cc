@@ -1,5 +1,6 @@
 #include "server/cluster/peer/live_ancestry.h"
 
+#include <algorithm>
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 
@@ -45,6 +46,18 @@ void LiveAncestry::NoteCommitted(raft::Index first, raft::EntryId last) {
   if (!inherited.ParseFromString(std::exchange(leaders_ancestry_, ""))) return;
   CutAncestry(last.index.value(), &inherited);
   ancestry_ = MergeAncestries(inherited, ancestry_);
+}
+
+void LiveAncestry::Inherit(joining::Ancestry other) {
+  absl::MutexLock lock(&mu_);
+  CutAncestry(EndOf(ancestry_).index.value(), &other);
+  ancestry_ = MergeAncestries(other, ancestry_);
+}
+
+uint64_t LiveAncestry::LeaderOf(raft::Term term) const {
+  absl::MutexLock lock(&mu_);
+  const auto found = std::ranges::lower_bound(ancestry_.terms(), term.value(), {}, &joining::Ancestry::Term::term);
+  return found != ancestry_.terms().end() && found->term() == term.value() ? found->leader_process() : 0;
 }
 
 joining::Ancestry LiveAncestry::Get() const {

@@ -21,8 +21,13 @@ class LiveAncestry {
   void NoteElection(raft::Term term, uint64_t process);
   // Notes that the entries from `first` to `last` are committed. They have one term.
   void NoteCommitted(raft::Index first, raft::EntryId last);
+  // Adds what another member knows of the terms that both have committed. An observer hears from no leader, and learns
+  // their processes only so.
+  void Inherit(joining::Ancestry other);
 
   joining::Ancestry Get() const;
+  // Returns the process that has led the term, or zero.
+  uint64_t LeaderOf(raft::Term term) const;
   // Returns zeroes if the ancestry is empty.
   joining::Ancestry::Term NewestTerm() const;
 

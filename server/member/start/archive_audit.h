@@ -2,28 +2,22 @@
 
 // A start does not wait for an archive that is down or not mounted, and only some members may have one. So the members
 // can serve although the archive has writes that they lack. A member therefore keeps each of its pauses in the file
-// JOIN, and compares it with the archive while it runs (archive/pause.h). The running cluster outranks the archive, so
-// a finding stops nothing. It raises a warning and holds the retention, until the operator gives those writes up.
+// JOIN, and compares it with the archive while it runs (pause_check.h). The running cluster outranks the archive, so a
+// finding stops nothing. It raises a warning and holds the retention, until the operator accepts the loss.
 
 #include <atomic>
 #include <functional>
+#include <memory>
 #include <optional>
+#include <utility>
 #include "absl/synchronization/mutex.h"
 #include "base/job.h"
 #include "server/member/bootstrap.h"
+#include "server/member/start/pause_check.h"
 #include "server/store/member.h"
 #include "server/transport/net/detached_tasks.h"
-#include "server/upkeep/archive/pause.h"
 
 namespace keel::server {
-
-// Notes that the member has not served since `from`, when it had that entry. An earlier pause that has not ended goes
-// on.
-void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record);
-// Does the same for the time before a first start. `sponsor` is of the cluster, or null if that is new too.
-void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record);
-// Call it when the operator gives up what the archive may have beyond the member's data.
-void ForgetPauses(joining::Record* record);
 
 // Thread-safe. It must live until the Raft node has stopped.
 class ArchiveAudit {
@@ -40,30 +34,45 @@ class ArchiveAudit {
   std::function<bool()> GuardRetention() const;
 
  private:
-  using Finding = absl::StatusOr<std::optional<joining::PassedOver>>;
+  struct Look {
+    explicit Look(PauseCheck begun) : check(std::move(begun)) {}
+
+    PauseCheck check;
+    absl::StatusOr<archive::Catalog> catalog;
+    absl::Duration took;
+    std::atomic<bool> has_listed{false};  // The job may use the other fields once this is set.
+  };
+  // A read with a quorum.
+  struct Read {
+    absl::Time began;
+    bool ends_pause = false;  // Otherwise it follows the listing of `look_`.
+    archive::Position result = {};
+  };
 
   absl::Duration Step();
-  void FollowClock(absl::Time now);
-  void ReadWithQuorum(absl::Time now);
-  void EndPause();
-  void Look(const joining::Record& record);
-  void Conclude(const joining::Record& record, const std::optional<joining::PassedOver>& passed);
-  // Returns a task that compares the pauses of `record` with the archive. It owns all that it uses.
-  std::function<Finding()> Comparison(const joining::Record& record) const;
+  void ReadWithQuorum(Read read);
+  void TakeRead();
+  void BeginLook(joining::Record record);
+  void EndLook();
+  PauseCheck CheckOf(const joining::Record& record) const;
 
   const Config& config_;
   const Bootstrapped& data_;
   const Member* member_ = nullptr;
   std::atomic<bool> is_reading_{false};
+  std::atomic<bool> is_held_{false};  // The archive has a note of a loss that awaits the operator.
 
   absl::Mutex mu_;
-  std::optional<archive::Pause> read_ ABSL_GUARDED_BY(mu_);  // A quorum has answered it. Its `from` is not set.
-  absl::Time next_look_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();  // It is in the infinite future during a look.
+  std::optional<Read> read_ ABSL_GUARDED_BY(mu_);  // A quorum has answered it.
 
   // Only the job uses these.
   absl::Time served_at_;   // The member last had a leader then, by the wall clock.
   absl::Time resumed_at_;  // The last pause ended then, by the monotonic clock.
-  int64_t warned_of_ = 0;  // As PassedOver.archived_by.
+  absl::Time next_look_ = absl::InfinitePast();
+  // A bucket charges for a listing, and is not mounted late. So one look compares it, unless the pauses change.
+  bool seeks_only_notes_ = false;
+  std::shared_ptr<Look> look_;  // It is null between looks.
+  int64_t warned_of_ = 0;       // As PassedOver.archived_by.
   DetachedTasks looks_;
   Job job_{"archive-audit", [this] { return Step(); }};
 };

@@ -16,12 +16,12 @@
 #include "server/member/joining/first_state.h"
 #include "server/member/joining/join_flags.h"
 #include "server/member/returning_member.h"
-#include "server/member/start/archive_audit.h"
 #include "server/member/start/archived_run.h"
 #include "server/member/start/found_data.h"
 #include "server/member/start/inquiry.h"
 #include "server/member/start/lobby_port.h"
 #include "server/member/start/other_paths.h"
+#include "server/member/start/pause_check.h"
 #include "server/member/start/waiting_page.h"
 
 namespace keel::server {

@@ -7,6 +7,7 @@
 #include "server/cluster/healing/known_urls.h"
 #include "server/cluster/healing/turns.h"
 #include "server/cluster/joining/layout.h"
+#include "server/member/member_archive.h"
 #include "server/member/server.h"
 #include "server/member/start/volume_note.h"
 
@@ -207,6 +208,9 @@ absl::Duration Lookout::Step() {
       std::max(0.0, absl::FDivDuration(now - rivalled_since_, absl::Milliseconds(config_.election_ms)));
   const Fellows fellows(situation.own, survey);
   LearnAddresses(fellows);
+  if (const joining::Standing* const leader = fellows.Newest(&joining::Standing::leads);
+      leader != nullptr && situation.own.has_leader() && SeeksLeaderProcess())
+    data_.ancestry->Inherit(leader->ancestry());
   // An older version lends no state, but as a leader it replaces a damaged one together with the log.
   const bool is_replaceable = !parts_.repairer->lacks_state() && fellows.Newest(IsOlderVersion) != nullptr;
   parts_.repairer->set_has_donor(needs_donor && (is_replaceable || !fellows.DonorsFor(situation.own).empty()));
@@ -227,7 +231,8 @@ absl::Duration Lookout::Step() {
 
 absl::Duration Lookout::SurveyInterval() const {
   if (parts_.repairer->awaits_turn()) return absl::ZeroDuration();
-  if (has_refused_ || rivalled_since_ != absl::InfiniteFuture() || parts_.repairer->NeedsDonor())
+  if (has_refused_ || rivalled_since_ != absl::InfiniteFuture() || parts_.repairer->NeedsDonor() ||
+      SeeksLeaderProcess())
     return 2 * kLookoutPoll;
   const raft::Membership membership = parts_.member->node->status().core.membership;
   if (std::ranges::any_of(membership.voters, [this](raft::MemberId id) { return !IsConnected(id.value()); }))
@@ -238,6 +243,10 @@ absl::Duration Lookout::SurveyInterval() const {
   if (data_.join_file->record().has_recovery()) return kSurveyIntervalForRivals;
   // With --join, the volume of a member that leads alone may be that of another cluster.
   return config_.join.empty() ? absl::InfiniteDuration() : kSurveyIntervalAlone;
+}
+
+bool Lookout::SeeksLeaderProcess() const {
+  return IsArchiving(config_) && data_.ancestry->NewestTerm().leader_process() == 0;
 }
 
 bool Lookout::IsConnected(uint64_t member_id) const {

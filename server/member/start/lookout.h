@@ -51,6 +51,8 @@ class Lookout {
   absl::Duration Step();
   // Returns the time between the surveys of a member that has a leader.
   absl::Duration SurveyInterval() const;
+  // Returns true if the member needs a survey to name its leader in archive files, as an observer does.
+  bool SeeksLeaderProcess() const;
   bool IsConnected(uint64_t member_id) const;
   uint64_t RefusedId() const;
   // Returns true if this member's flags would let it found a second cluster alone, should it lose its directory.

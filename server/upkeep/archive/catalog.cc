@@ -186,6 +186,8 @@ absl::StatusOr<Catalog> ScanFiles(const Location& dir, const std::vector<std::st
   for (const std::string& text : names) {
     if (const std::optional<FileName> name = FileName::Parse(text)) {
       files.push_back({.name = *name});
+    } else if (const std::optional<LossNote> note = LossNote::Parse(text)) {
+      catalog.losses.push_back(*note);
     } else if (!text.starts_with('.') && text != "lost+found") {
       ++catalog.other_files;
     }

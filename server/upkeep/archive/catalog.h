@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "server/upkeep/archive/format.h"
 #include "server/upkeep/archive/location.h"
+#include "server/upkeep/archive/loss_notes.h"
 
 namespace keel::server::archive {
 
@@ -54,6 +55,7 @@ struct History {
 struct Catalog {
   std::string dir;
   std::vector<History> histories;  // Oldest first.
+  std::vector<LossNote> losses = {};
   size_t other_files = 0;          // The number of files whose names do not belong to an archive.
   bool has_identities = false;     // Encrypted contents that were checked were also authenticated.
 };

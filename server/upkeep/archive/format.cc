@@ -139,6 +139,16 @@ std::vector<Moment> ReadMoments(FieldReader* in) {
   return moments;
 }
 
+// The releases refuse a header with a further field, but pass over a directory that has no files. So the leader's
+// process ends the list of directories, behind a second mention of the writer.
+void TakeLeaderProcess(FileHeader* header) {
+  std::vector<uint64_t>& ids = header->origin.member_directories;
+  const uint64_t writer = header->origin.directory_id;
+  if (ids.size() < 3 || ids.front() != writer || ids[ids.size() - 2] != writer || ids.back() == 0) return;
+  header->leader_process = ids.back();
+  ids.resize(ids.size() - 2);
+}
+
 }  // namespace
 
 FileName FileName::Of(const FileHeader& header) {
@@ -174,8 +184,10 @@ std::string EncodeHeader(const FileHeader& header) {
   AppendLittleEndian64(header.origin.cluster_id, &out);
   AppendLittleEndian64(header.origin.directory_id, &out);
   AppendText(std::string_view(header.origin.member_name).substr(0, kMemberNameBytesMax), &out);
-  AppendVarint(header.origin.member_directories.size(), &out);
-  for (const uint64_t id : header.origin.member_directories) AppendLittleEndian64(id, &out);
+  std::vector<uint64_t> ids = header.origin.member_directories;
+  if (header.leader_process != 0) ids.insert(ids.end(), {header.origin.directory_id, header.leader_process});
+  AppendVarint(ids.size(), &out);
+  for (const uint64_t id : ids) AppendLittleEndian64(id, &out);
   AppendVarint(header.sequence, &out);
   AppendMoment(header.first, {}, &out);
   AppendMoment(header.last, {}, &out);
@@ -201,6 +213,7 @@ absl::StatusOr<FileHeader> TakeHeader(std::string_view* bytes) {
   for (uint64_t left = in.Number(); left > 0 && in.ok(); --left) {
     header.origin.member_directories.push_back(in.Fixed64());
   }
+  TakeLeaderProcess(&header);
   header.sequence = in.Number();
   header.first = ReadMoment(&in, {});
   header.last = ReadMoment(&in, {});

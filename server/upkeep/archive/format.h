@@ -77,6 +77,9 @@ struct FileHeader {
   uint64_t body_bytes = 0;
   uint32_t body_checksum = 0;
   bool is_encrypted = false;  // If set, the hashes in `first` and `last` are zero (body_codec.h).
+  // The process that has led the term of `last`, as in joining::Ancestry, or zero if that is unknown. It tells two
+  // sides apart that have used the same term. If it is set, the writer must be the first of `member_directories`.
+  uint64_t leader_process = 0;
 
   friend bool operator==(const FileHeader&, const FileHeader&) = default;
 };

@@ -45,6 +45,8 @@ struct ArchiverOptions {
   std::function<uint64_t()> disk_room = [] { return std::numeric_limits<uint64_t>::max(); };
   // Returns a RetentionRule::may_remove. Both may be null.
   std::function<std::function<bool()>()> guard_retention;
+  // Returns the FileHeader::leader_process of a term.
+  std::function<uint64_t(uint64_t term)> leader_process = [](uint64_t) { return 0; };
   // Asks for a read index. `done` is called once, with true when all that was committed before the call is applied.
   std::function<void(std::function<void(bool ok)> done)> read_index;
 

@@ -39,25 +39,28 @@ bool IsLost(const ArchiveFile* file, const Origin& own, const Pause& pause, LogT
   // Another member checks its own files. They count here only if a recovery has left this member out.
   if (!is_own && IsByMember(file, own))
     return EndTime(file) > pause.from && HasGoneOnWithout(file, own.directory_id, pause.resumed.revision);
-  if (!IsWithin(EndTime(file), pause)) return false;
-  // A former member's clock may have been slow. A leader's may be fast, which cannot make a held entry a lost one.
-  const absl::Time committed_by = EndTime(file) + (is_own ? absl::ZeroDuration() : kClockSkewMax);
+  // A former member's clock may have been wrong. A leader's may be fast, which cannot make a held entry a lost one.
+  const absl::Duration skew = is_own ? absl::ZeroDuration() : kClockSkewMax;
+  if (EndTime(file) <= pause.from || EndTime(file) - skew >= pause.until) return false;
+  const absl::Time committed_by = EndTime(file) + skew;
   const bool was_held = is_own && EndIndex(file) <= pause.held_index;
   const Position& end = file->header.last.position;
   const bool is_beyond = end.index > pause.resumed.index || !MayPrecede(end, pause.resumed);
-  return (is_beyond && committed_by < pause.until) || lacks(end, was_held ? absl::InfiniteFuture() : committed_by);
+  return (is_beyond && committed_by < pause.until) ||
+         lacks(file->header, was_held ? absl::InfiniteFuture() : committed_by);
 }
 
 }  // namespace
 
 absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pause>& pauses) {
-  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> texts, dir.List());
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> texts, dir.List(pauses.empty() ? kLossNotePrefix : ""));
   std::map<uint64_t, NamesBySequence> directories;
+  std::vector<std::string> telling;
   for (const std::string& text : texts) {
-    if (const std::optional<FileName> name = FileName::Parse(text))
+    if (text.starts_with(kLossNotePrefix)) telling.push_back(text);
+    if (const std::optional<FileName> name = pauses.empty() ? std::nullopt : FileName::Parse(text))
       directories[name->directory_id][name->sequence].push_back(*name);
   }
-  std::vector<std::string> telling;
   for (const auto& [id, names] : directories) {
     for (const uint64_t sequence : FindTellingSequences(names, pauses)) {
       for (const FileName& name : names.at(sequence)) telling.push_back(name.ToString());
@@ -83,6 +86,8 @@ std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, 
       lost.insert(lost.end(), files.begin(), files.end());
     }
   }
+  std::erase_if(lost,
+                [&](const ArchiveFile* file) { return IsAccepted(catalog.losses, own.cluster_id, EndTime(file)); });
   return lost.empty() ? std::nullopt : std::optional(std::ranges::max(lost, {}, EndTime)->header.last);
 }
 

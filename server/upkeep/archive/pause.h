@@ -19,14 +19,16 @@ struct Pause {
   bool ends_by_joining = false;
 };
 
-// Lists the archive, and reads only the headers that FindLostWrites() needs for these pauses.
+// Lists the archive, and reads only the headers that FindLostWrites() needs for these pauses. Without any, the result
+// has only the notes of losses.
 absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pause>& pauses);
 
-// Returns true if the cluster's log lacks this entry, which was committed by that time.
-using LogTest = absl::FunctionRef<bool(const Position& entry, absl::Time committed_by)>;
+// Returns true if the cluster's log lacks the last entry of this file, which was committed by that time.
+using LogTest = absl::FunctionRef<bool(const FileHeader& file, absl::Time committed_by)>;
 
 // Returns the end of the latest file which shows that a copy, a recovery or another cluster has served in the pause, or
-// this very directory before it was set back. Returns nullopt if the cluster of `own` lacks nothing. It does no I/O.
+// this very directory before it was set back. Returns nullopt if the cluster of `own` lacks nothing, or only what the
+// operator has accepted. It does no I/O.
 std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause, LogTest lacks);
 
 }  // namespace keel::server::archive

@@ -174,7 +174,7 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
 
 }  // namespace
 
-absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rule) {
+absl::StatusOr<Pruned> PruneMember(const Location& dir, RetentionRule rule) {
   absl::StatusOr<Catalog> catalog = ScanArchive(dir, [&](const FileName& name) {
     // Skips the headers of current members' pieces, which are most of the files, and of other clusters' files.
     const bool is_known = name.kind == FileKind::kPiece && IsCurrentMember(rule.origin, name.directory_id);
@@ -188,6 +188,7 @@ absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rul
   Pruned pruned;
   if (absl::IsNotFound(catalog.status())) return pruned;
   KEEL_RETURN_IF_ERROR(catalog.status());
+  if (HasOpenLoss(catalog->losses, rule.origin.cluster_id)) rule.taken_by = absl::InfinitePast();
   for (History& history : catalog->histories) KEEL_RETURN_IF_ERROR(PruneHistory(dir, rule, &history, &pruned));
   pruned.has_gap = HasGapAfterNewestBase(*catalog, rule.origin.directory_id);
   return pruned;
@@ -195,6 +196,11 @@ absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rul
 
 absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by) {
   KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
+  if (const std::vector<LossNote> open = OpenLosses(catalog.losses); !open.empty()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("no file is removed, because ", LossText(open.back()),
+                     "; restore them if you need them (docs/outage.md), then run `keelctl archive accept-loss`"));
+  }
   Pruned pruned;
   for (History& history : catalog.histories) {
     const auto newest = std::ranges::max_element(history.files, {}, [](const ArchiveFile& file) {

@@ -39,9 +39,11 @@ struct Pruned {
   absl::Time first_base;      // When the member's oldest remaining base was taken, or the epoch if there is none.
 };
 
-absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rule);
+// Nothing expires while a loss of the member's cluster awaits the operator (loss_notes.h).
+absl::StatusOr<Pruned> PruneMember(const Location& dir, RetentionRule rule);
 
 // Removes, for every member, the files that precede its newest base snapshot taken by `taken_by`. Returns their number.
+// It refuses while any loss awaits the operator.
 absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by);
 
 }  // namespace keel::server::archive

@@ -282,6 +282,7 @@ absl::Status Sealer::SealPiece() {
     return absl::OkStatus();
   }
   FileHeader header{.origin = OwnOrigin(), .sequence = next.next_sequence++, .running = next.running};
+  header.leader_process = options_.leader_process(piece.last().position.term);
   std::string bytes = piece.Finish(&header);
   next.sealed = header.last;
   if (!options_.recipients.empty()) KEEL_RETURN_IF_ERROR(EncryptFile(options_.recipients, &header, &bytes));
@@ -334,6 +335,7 @@ void Sealer::StartJob() {
   BaseWriter::Job job{.base = std::exchange(checkpoint_, std::nullopt)};
   if (job.base.has_value()) {
     job.base->header.origin = OwnOrigin();
+    job.base->header.leader_process = options_.leader_process(job.base->header.last.position.term);
     Seal(/*everything=*/true);  // Seals the entries before the base, or the archive would seem to have a gap.
   }
   // Schedules retention even if nothing expires, because it also detects a directory that has lost files.

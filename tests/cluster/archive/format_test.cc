@@ -62,6 +62,27 @@ TEST(ArchiveFormatTest, APieceHasTheseBytesAndThisName) {
   EXPECT_EQ(piece->entries[1].payload.view(), "put");
 }
 
+TEST(ArchiveFormatTest, TheLeadersProcessHasTheBytesOfTwoFurtherDirectories) {
+  FileHeader header;
+  SamplePiece(&header);
+  FileHeader as_released = header;
+  as_released.origin.member_directories = {0xd1, 0xd1, 0x77};
+  header.leader_process = 0x77;
+  const std::string bytes = EncodeHeader(header);
+  EXPECT_EQ(bytes, EncodeHeader(as_released));
+  std::string_view rest = bytes;
+  EXPECT_TRUE(TakeHeader(&rest).value_or(FileHeader()) == header);
+}
+
+TEST(ArchiveFormatTest, ANoteOfALossHasThisName) {
+  const LossNote note{0xc1, absl::FromUnixMicros(5), absl::FromUnixMicros(9), 17};
+  const std::string name = "lost-00000000000000c1-5-9-17.found";
+  EXPECT_EQ(note.ToString(), name);
+  EXPECT_TRUE(LossNote::Parse(name) == note);
+  for (const std::string& other : {name + ".gz", "." + name, name + "s", "x" + name, std::string("lost+found")})
+    EXPECT_FALSE(LossNote::Parse(other).has_value()) << other;
+}
+
 TEST(ArchiveFormatTest, OtherNamesAreNotTakenForArchiveFiles) {
   const std::string name = FileName{.sequence = 1}.ToString();
   for (const std::string& other : {name + ".gz", "." + name, name.substr(1), name + "s", std::string("PROGRESS")}) {

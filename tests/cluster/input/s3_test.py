@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import time
 
 from backups import (
     KEY,
@@ -116,6 +117,25 @@ class RealServer(S3Case):
         server.launch()
         eventually(lambda: "but the member has archived entry" in server.log())
         self.assertIn("start-after", str(self.relay.seen))
+
+    def test_a_loss_in_the_bucket_is_noted_there_until_it_is_accepted(self):
+        archive = "s3://backups/lost"
+        original, twin = (Server(self, f"--archive-dir={archive}", "--archive-interval=100ms") for _ in range(2))
+        archived(original.up())
+        original.pause()
+        resumed_at = time.monotonic() + 4  # A shorter pause is an election.
+        shutil.copytree(original.name, twin.name)
+        twin.up()
+        eventually(lambda: twin.do("put", KEY, VALUE) and time.monotonic() > resumed_at)
+        archived(twin)
+        twin.kill()
+        original.resume()
+        eventually(lambda: original.metric("keel_archive_held"))
+        self.assertIn("accept-loss", run(KEELCTL, "archive", "prune", archive, "--retention=1ms").text)
+        must(KEELCTL, "archive", "accept-loss", archive)
+        eventually(lambda: original.metric("keel_archive_held") == 0)
+        self.assertEqual(original.metric("keel_archive_passed_over_info"), 0)
+        must(KEELCTL, "archive", "prune", archive, "--retention=1h")
 
     def test_retention_and_an_idle_member(self):
         flags = "--archive-interval=100ms", "--archive-base-interval=1s", "--archive-retention=1s"

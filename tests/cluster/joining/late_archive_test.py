@@ -3,16 +3,19 @@
 import glob
 import json
 import os
+import pathlib
 import shutil
 
 from backups import restore_flags
-from harness import KEELCTL, b64, must, remove_note, run, write
+from harness import KEELCTL, must, remove_note, run, write
 from members import listed, lose
-from older_copies_test import copy, put_back, without_notes
+from older_copies_test import copy, put_back, revision, without_notes
 from outage_test import QUICK, OutageCase, kill
 
 FLAGS = "--archive-dir=archive", "--archive-interval=100ms"
 PASSED_OVER = "keel_archive_passed_over_info"
+HELD = "keel_archive_held"
+BRIEF = "--archive-base-interval=1s", "--archive-retention=1s"
 # After a late mount the new files can go on where the lost ones end, and the member then names an earlier revision.
 ANY_REVISION = r"\d+"
 
@@ -37,21 +40,32 @@ def bring_archive_back(*members):
         member.resume()
 
 
+def last_leader(member):
+    """Returns the process that has committed the member's last entry, as far as the member knows."""
+    return pathlib.Path(member.name, "APPLIED").read_bytes()[24:32]
+
+
 class ArchiveCase(OutageCase):
     def archive(self, member, key, count=1):
         """Returns the revision of the last write."""
         for _ in range(count):
             self.put(member, key)
-        revision = member.call("kv/range", key=b64(key))["header"]["revision"]
-        self.wait(lambda: f"to revision {revision} " in run(KEELCTL, "archive", "status", "archive").text)
+        reached = revision(member)
+        self.wait(lambda: f"to revision {reached} " in run(KEELCTL, "archive", "status", "archive").text)
         self.wait(lambda: member.metric("keel_archive_lag_seconds") == 0)
-        return int(revision)
+        return reached
 
-    def finds(self, revision, *members):
+    def finds(self, reached, *members):
         """Returns the flag with which the advice restores the lost writes."""
         for member in members:
-            found = self.advice(rf"has found writes in its archive .* revision {revision},.*\n.*(--archived-by=\S+)", member)
+            found = self.advice(rf"has found writes in its archive .* revision {reached},.*\n.*(--archived-by=\S+)", member)
         return found[1]
+
+    def accept_loss(self, *members):
+        self.wait(lambda: all(member.metric(HELD) for member in members))
+        self.assertIn(b"accepted that cluster", must(KEELCTL, "archive", "accept-loss", "archive"))
+        self.wait(lambda: not any(member.metric(HELD) for member in members))
+        self.assertEqual({member.metric(PASSED_OVER) for member in members}, {0})
 
     def restored_keys(self, *flags):
         (member,) = self.static(1)
@@ -92,12 +106,7 @@ class LateArchiveTest(ArchiveCase):
         take_archive_down()
         self.finds(reached, *self.launch(*members))
         bring_archive_back(*members)
-        for member in members:
-            for flag in "--archive-dir=", FLAGS[0]:
-                member.stop()
-                member.set(flag)
-                self.launch(member)
-        self.assertEqual([member.metric(PASSED_OVER) for member in members], [0] * 3)
+        self.accept_loss(*members)
         histories = json.loads(run(KEELCTL, "archive", "status", "archive", "-w", "json").stdout)["histories"]
         (lost,) = (each["id"] for each in histories if each.get("abandoned"))
         self.assertEqual(self.restored_keys(f"--history={lost}"), ["early", "kept"])
@@ -115,7 +124,7 @@ class LateArchiveTest(ArchiveCase):
 
     def test_many_starts_and_expired_bases_before_the_mount_hide_no_write(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
-        a.set("--archive-base-interval=1s", "--archive-retention=1s")
+        a.set(*BRIEF)
         self.roll_back([a], unmount_archive)
         lost = {name for name in os.listdir("away") if not name.startswith(".")}
         for _ in range(20):
@@ -151,6 +160,39 @@ class LateArchiveTest(ArchiveCase):
             remove_note(a.name)
             self.launch(a)
 
+    def test_nobody_prunes_until_the_loss_is_accepted_for_all_members(self):
+        a, b, c = members = self.launch(*self.static(3, *FLAGS))
+        reached = self.roll_back(members, take_archive_down)
+        kill(c)
+        bring_archive_back(a, b)
+        self.finds(reached, a, b)
+        self.wait(lambda: f"lacks writes at revision {reached}," in run(KEELCTL, "archive", "status", "archive").text)
+        self.assertIn("run `keelctl archive accept-loss`", run(KEELCTL, "archive", "prune", "archive", "--retention=1ms").text)
+        self.accept_loss(a, b)
+        self.assertIn("awaits your consent", run(KEELCTL, "archive", "accept-loss", "archive").text)
+        must(KEELCTL, "archive", "prune", "archive", "--retention=1h")
+
+        c.set(*BRIEF)
+        self.launch(c)
+        self.wait(lambda: self.put(c, "new") or "removed expired files" in c.log())
+        self.assertNotIn("writes that this cluster lacks", c.log())
+
+    def test_the_note_of_a_loss_outlasts_the_members_own_finding(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        self.roll_back([a], take_archive_down)
+        bring_archive_back(a)
+        self.wait(lambda: a.metric(HELD))
+        kept = set(glob.glob("archive/*"))
+        for flags in ["--archive-dir="], [*FLAGS, *BRIEF]:
+            a.stop()
+            a.set(*flags)
+            self.launch(a)
+        self.advice("no file expires in the archive of .*\n.*accept-loss", a)
+        self.wait(lambda: self.put(a, "new") or len(glob.glob("archive/*.base")) > 6)
+        self.assertLessEqual(kept, set(glob.glob("archive/*")))
+        self.accept_loss(a)
+        self.wait(lambda: self.put(a, "new") or not kept <= set(glob.glob("archive/*")))
+
     def test_one_lost_write_without_a_revision_is_found(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
         a.do("role", "add", "deleted")
@@ -166,7 +208,7 @@ class LateArchiveTest(ArchiveCase):
 
     def test_one_older_machine_of_a_sound_cluster_finds_nothing(self):
         a, b, c = members = self.static(3)
-        a.set(*FLAGS, "--archive-base-interval=1s", "--archive-retention=1s")
+        a.set(*FLAGS, *BRIEF)
         self.archive(self.launch(*members)[0], "early")
         copy(a)
         self.archive(a, "kept", 10)
@@ -284,14 +326,9 @@ class PartlyArchivingTest(ArchiveCase):
         self.assertTrue(all(self.has(member, "early") for member in members))
         copy(*others)
         reached = self.archive(archivist, "kept", 30)
-        term = int(archivist.call("maintenance/status")["raftTerm"])
         kill(*others)
         lose(archivist)
         self.launch(*without_notes(*others))
-        # The copying may have caused an election. Within one term, only a minute between the sides tells them apart.
-        while int(others[0].call("maintenance/status")["raftTerm"]) <= term:
-            kill(*others)
-            self.launch(*others)
         for _ in range(40):
             self.put(others[0], "new")
         return reached
@@ -303,6 +340,31 @@ class PartlyArchivingTest(ArchiveCase):
             reached = self.lose_archivist(*members)
             self.assertEqual(self.restored_keys(self.finds(reached, *self.launch(members[-1]))), ["early", "kept"])
             kill(*members)
+
+    def restart_only_voter(self, voter, observer):
+        voter.stop()
+        before = last_leader(voter)
+        self.launch(voter)
+        self.wait(lambda: self.put(voter, "early") or before != last_leader(voter) == last_leader(observer))
+
+    def test_the_successor_of_an_observer_needs_no_clock_whatever_term_the_sides_have_reached(self):
+        for elections, new_writes in (1, 40), (1, 0), (3, 0):
+            shutil.rmtree("archive", ignore_errors=True)
+            voter, observer = self.members(2, *QUICK, size=1)
+            observer.set(*FLAGS)
+            self.launch(voter)
+            self.launch(observer)
+            copy(voter)
+            for _ in range(elections):
+                self.restart_only_voter(voter, observer)
+            reached = self.archive(observer, "kept", 20)
+            kill(voter)
+            lose(observer)
+            self.launch(*without_notes(voter))
+            for _ in range(new_writes):
+                self.put(voter, "new")
+            self.finds(reached, *self.launch(observer))
+            kill(voter, observer)
 
     def test_a_member_that_begins_to_archive_finds_the_lost_writes_of_a_removed_one(self):
         a, _, c = members = self.static(3)
@@ -327,7 +389,7 @@ class PartlyArchivingTest(ArchiveCase):
         self.launch(a, b)
 
     def test_a_cluster_that_shares_the_archive_is_no_successor_once_its_first_files_have_expired(self):
-        (other,), (a,) = self.static(1, *FLAGS, "--archive-base-interval=1s", "--archive-retention=1s"), self.static(1, *FLAGS)
+        (other,), (a,) = self.static(1, *FLAGS, *BRIEF), self.static(1, *FLAGS)
         self.archive(*self.launch(other), "other")
         self.archive(*self.launch(a), "kept")
         a.stop()

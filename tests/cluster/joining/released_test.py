@@ -3,13 +3,24 @@
 import re
 import shutil
 
-from harness import KEELD, SOURCE, b64, must, read, released
+from backups import restore_flags
+from harness import KEELD, RELEASES, SOURCE, b64, must, read, released
 from members import lose
 from outage_test import QUICK, OutageCase, kill, spoil_log
 from with_log_test import restore
 
 
 class ReleasedTest(OutageCase):
+    def test_the_releases_restore_files_that_name_their_leader(self):
+        (a,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
+        self.put(a)
+        self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
+        a.stop()
+        for version in RELEASES:
+            (member,) = self.static(1)
+            must(released("keelctl", version), "restore", "--from=archive", *restore_flags(member))
+            self.assertTrue(self.has(*self.launch(member)))
+
     def test_an_upgrade_lets_a_lagging_member_lend_its_state(self):
         a, b, c = self.members(3, *QUICK)
         c.program = released("keeld", "0.3")

@@ -261,6 +261,15 @@ tests:
       - {expr: *firing, eval_time: 1m, exp_samples: []}
       - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="KeelArchiveContested",job="keel-bad"}', value: 1}]}
 
+  - name: KeelArchiveHeld
+    interval: 1m
+    input_series:
+      - {series: 'keel_archive_held{job="keel-bad",instance="a"}', values: '0 0 1x4'}
+      - {series: 'keel_archive_held{job="keel-good",instance="a"}', values: '0x6'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 3m, exp_samples: []}
+      - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="KeelArchiveHeld",job="keel-bad"}', value: 1}]}
+
   - name: KeelArchivePassedOver
     interval: 1m
     input_series:

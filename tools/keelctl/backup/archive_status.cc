@@ -132,6 +132,8 @@ std::string ArchiveStatusText(const archive::Catalog& catalog) {
                       file->problem.message(), "\n");
     }
   }
+  for (const archive::LossNote& note : OpenLosses(catalog.losses))
+    absl::StrAppend(&out, "held: ", LossText(note), "\n");
   if (catalog.other_files > 0) {
     absl::StrAppend(&out, "ignored: ", CountOf(static_cast<int64_t>(catalog.other_files), "file"),
                     " not named like a base or a piece\n");
@@ -173,7 +175,13 @@ std::string ArchiveStatusJson(const archive::Catalog& catalog) {
           {{"file", file->name.ToString()}, {"error", std::string(file->problem.message())}});
     }
   }
-  return JsonLine({{"histories", histories}, {"ignored_files", catalog.other_files}});
+  Json status = {{"histories", histories}, {"ignored_files", catalog.other_files}};
+  for (const archive::LossNote& note : OpenLosses(catalog.losses)) {
+    status["held"].push_back({{"cluster_id", archive::IdText(note.cluster_id)},
+                              {"revision", note.revision},
+                              {"archived_by", archive::TimeText(note.archived_by)}});
+  }
+  return JsonLine(status);
 }
 
 std::string ArchiveProblems(const archive::Catalog& catalog) {

@@ -246,9 +246,11 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
          "(docs/outage.md); otherwise this finding ends an hour after the start"});
     break;
   }
+  bool has_found_loss = false;
   for (const MemberFacts& member : facts.members) {
     MetricsPage::Labels lost = InfoOf(member, "keel_archive_passed_over_info");
     if (lost.empty()) continue;
+    has_found_loss = true;
     findings.push_back(
         {Severity::kProblem, "gone back",
          absl::StrCat(
@@ -259,8 +261,17 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
              "to keep them, stop the clients, save a snapshot, and run `keelctl restore` with --history if "
              "`keelctl archive status` lists them apart from this cluster's, or else with --archived-by=",
              lost["archived_by"],
-             " alone; to give them up, start this member once without --archive-dir and any --archive-recipient, "
-             "and restart the clients that hold locks or watches (docs/outage.md, \"Older copies\")")});
+             " alone; to give them up, restart the clients that hold locks or watches; in both cases end with "
+             "`keelctl archive accept-loss` on this member's --archive-dir (docs/outage.md, \"Older copies\")")});
+  }
+  for (const MemberFacts& member : facts.members) {
+    if (has_found_loss || !member.metrics.ok() || member.metrics->Sum("keel_archive_held") == 0) continue;
+    findings.push_back(
+        {Severity::kWarning, "archive",
+         absl::StrCat("no file expires in the archive of ", Named(member), ", because a member has noted lost writes"),
+         "`keelctl archive status` shows the time for `keelctl restore --archived-by`; once you have restored those "
+         "writes, or if you do not need them, run `keelctl archive accept-loss` on that --archive-dir; this finding "
+         "ends up to 30 s later (docs/outage.md, \"Older copies\")"});
   }
   for (const MemberFacts& member : facts.members) {
     const std::string url = InfoOf(member, "keel_second_leader_info")["url"];

@@ -4,4 +4,4 @@ keel_test_code(keel_member_fixture)
 
 keel_test(server_test PROGRAM server EXCEPT member_fixture.cc
   LIBS keel_member_fixture keel_server_member keeld_flags keel_local_cluster keel_proto_grpc
-  QUICK Reconcile|RollbackRules)
+  QUICK PauseCheck|Reconcile|RollbackRules)

@@ -23,15 +23,16 @@ class PauseTest : public ::testing::Test {
   // Returns the lost revision that these files of one cluster show, or zero.
   int64_t Lost(std::vector<ArchiveFile> files) const {
     const Origin own{.directory_id = kOwn, .member_directories = {kOwn, kFellow}};
-    const auto lacks = [](const Position& entry, absl::Time committed_by) {
-      return entry.index == kReplacedIndex && committed_by < absl::FromUnixSeconds(190);
+    const auto lacks = [](const FileHeader& file, absl::Time committed_by) {
+      return file.last.position.index == kReplacedIndex && committed_by < absl::FromUnixSeconds(190);
     };
-    return FindLostWrites({.histories = {{.files = std::move(files)}}}, own, pause_, lacks)
+    return FindLostWrites({.histories = {{.files = std::move(files)}}, .losses = notes_}, own, pause_, lacks)
         .value_or(Moment())
         .position.revision;
   }
 
   Pause pause_{absl::FromUnixSeconds(100), absl::FromUnixSeconds(200), {12, 3, 5}};
+  std::vector<LossNote> notes_;
 };
 
 TEST_F(PauseTest, AnyFileOfTheDirectoryFromThePauseMustPrecedeTheRead) {
@@ -40,6 +41,18 @@ TEST_F(PauseTest, AnyFileOfTheDirectoryFromThePauseMustPrecedeTheRead) {
     EXPECT_EQ(Lost({File(kOwn, 100, lost, {kOwn}), File(kOwn, 200, lost, {kOwn})}), 0);
   }
   EXPECT_EQ(Lost({File(kOwn, 150, {12, 3, 5}, {kOwn})}), 0);
+}
+
+TEST_F(PauseTest, AnAcceptedLossCoversOnlyItsOwnClusterAndTime) {
+  const auto lost_after = [this](uint64_t cluster_id, int since, int archived_by, bool is_accepted) {
+    notes_ = {{cluster_id, absl::FromUnixSeconds(since), absl::FromUnixSeconds(archived_by), 1, is_accepted}};
+    return Lost({File(kOwn, 150, {13, 2, 4}, {kOwn})});
+  };
+  EXPECT_EQ(lost_after(0, 140, 160, true), 0);
+  EXPECT_EQ(lost_after(0, 140, 160, false), 4);
+  EXPECT_EQ(lost_after(1, 140, 160, true), 4);
+  EXPECT_EQ(lost_after(0, 151, 160, true), 4);
+  EXPECT_EQ(lost_after(0, 140, 149, true), 4);
 }
 
 TEST_F(PauseTest, AFellowsFileCountsOnlyAfterARecovery) {

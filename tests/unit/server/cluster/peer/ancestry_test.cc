@@ -86,13 +86,35 @@ TEST(AncestryTest, AnEntryIsRuledOutByAnotherTermOrByOneThatHasBegunLater) {
   joining::Ancestry ancestry = Committed({{1, 1}, {10, 3}}, 30);
   ancestry.mutable_terms(1)->set_began_at(100);
   const auto rules_out = [&ancestry](uint64_t term, uint64_t index, int64_t micros) {
-    return RulesOut(ancestry, {raft::Term(term), raft::Index(index)}, absl::FromUnixMicros(micros));
+    return RulesOut(ancestry, {raft::Term(term), raft::Index(index)}, 0, absl::FromUnixMicros(micros));
   };
   EXPECT_FALSE(rules_out(1, 9, 50));
   EXPECT_TRUE(rules_out(1, 10, 50));
   EXPECT_TRUE(rules_out(3, 10, 50));
   EXPECT_FALSE(rules_out(3, 10, 150));
   EXPECT_EQ(FirstElectionAfter(ancestry, absl::FromUnixMicros(50)), absl::FromUnixMicros(100));
+}
+
+TEST(AncestryTest, TheLeadersProcessOutranksTheClocks) {
+  joining::Ancestry ancestry = Committed({{10, 3}}, 30);
+  ancestry.mutable_terms(0)->set_began_at(100);
+  ancestry.mutable_terms(0)->set_leader_process(7);
+  const raft::EntryId entry{raft::Term(3), raft::Index(20)};
+  EXPECT_FALSE(RulesOut(ancestry, entry, 7, absl::FromUnixMicros(50)));
+  EXPECT_TRUE(RulesOut(ancestry, entry, 8, absl::FromUnixMicros(150)));
+}
+
+TEST(AncestryTest, AnObserverInheritsLeadersButNoEntriesAndNoFork) {
+  joining::Ancestry leaders = Committed({{1, 1}, {10, 3}}, 30);
+  leaders.mutable_terms(1)->set_leader_process(7);
+  LiveAncestry observer(Committed({{15, 3}}, 20));
+  observer.Inherit(leaders);
+  EXPECT_EQ(observer.LeaderOf(raft::Term(3)), 7u);
+  EXPECT_EQ(observer.LeaderOf(raft::Term(2)), 0u);
+  EXPECT_EQ(observer.NewestTerm().last_index(), 20u);
+  LiveAncestry forked(Committed({{1, 1}, {15, 3}}, 20));
+  forked.Inherit(leaders);
+  EXPECT_EQ(forked.LeaderOf(raft::Term(3)), 0u);
 }
 
 TEST(AncestryTest, ALateFollowerTakesTheBeginningOfATermFromItsLeader) {

@@ -1,0 +1,62 @@
+#pragma once
+
+// The rules of ArchiveAudit: which pauses a member keeps in the file JOIN, and what the archive says about them. These
+// functions do no I/O.
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+#include "absl/time/time.h"
+#include "proto/joining.pb.h"
+#include "server/upkeep/archive/pause.h"
+
+namespace keel::server {
+
+// Returns true if no quorum has answered the member since its last pause began.
+bool IsPaused(const joining::Record& record);
+// Notes that the member has not served since `from`, when it had that entry. An earlier pause that has not ended goes
+// on.
+void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record);
+// Does the same for the time before a first start. `sponsor` is of the cluster, or null if that is new too.
+void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record);
+// Notes that a read with a quorum, which began at `until`, has left the member at `resumed`.
+void EndPause(absl::Time until, const archive::Position& resumed, joining::Record* record);
+// Call it when the operator gives up what the archive may have beyond the member's data.
+void ForgetPauses(joining::Record* record);
+// A recovery or an accepted loss on any member has the operator's consent.
+void ForgetPausesBefore(const joining::Rollback& rollback, joining::Record* record);
+
+// One comparison of a member's pauses with its archive.
+class PauseCheck {
+ public:
+  struct Member {
+    archive::Origin origin;
+    joining::Ancestry ancestry;
+    joining::Rollback rollback;  // The last one.
+    bool has_static_flags = false;
+  };
+
+  // While a finding stands, only the later pauses of `record` are compared.
+  PauseCheck(const joining::Record& record, Member member);
+
+  const std::vector<archive::Pause>& pauses() const { return pauses_; }
+  uint64_t cluster_id() const { return member_.origin.cluster_id; }
+  // Returns the note that the archive needs for the standing finding, or nullopt.
+  std::optional<archive::LossNote> MissingNote(const archive::Catalog& catalog) const;
+
+  // Notes that a read with a quorum, which began after the archive was listed, has ended at this entry.
+  void Confirm(uint64_t index, const joining::Ancestry& ancestry);
+  // Returns what the last pause with lost writes shows.
+  std::optional<joining::PassedOver> FindPassedOver(const archive::Catalog& catalog) const;
+  // Puts the outcome into `record`. A pause stays after a clean look, because that may have been into a mount point or
+  // a mistyped place.
+  void Conclude(const archive::Catalog& catalog, joining::Record* record) const;
+
+ private:
+  Member member_;
+  std::optional<joining::PassedOver> standing_;
+  std::vector<archive::Pause> pauses_;
+  uint64_t confirmed_index_ = UINT64_MAX;
+};
+
+}  // namespace keel::server

@@ -1,0 +1,77 @@
+#include "server/upkeep/archive/loss_notes.h"
+
+#include <algorithm>
+#include <iterator>
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "base/status_macros.h"
+#include "base/string_view.h"
+#include "server/upkeep/archive/format.h"
+#include "storage/disk.h"
+
+namespace keel::server::archive {
+
+std::optional<LossNote> LossNote::Parse(std::string_view name) {
+  const std::vector<absl::string_view> parts = absl::StrSplit(ToAbsl(name), absl::ByAnyChar("-."));
+  LossNote note;
+  int64_t since = 0;
+  int64_t archived_by = 0;
+  if (parts.size() != 6 || !absl::SimpleHexAtoi(parts[1], &note.cluster_id) || !absl::SimpleAtoi(parts[2], &since) ||
+      !absl::SimpleAtoi(parts[3], &archived_by) || !absl::SimpleAtoi(parts[4], &note.revision))
+    return std::nullopt;
+  note.since = absl::FromUnixMicros(since);
+  note.archived_by = absl::FromUnixMicros(archived_by);
+  note.is_accepted = parts[5] == "accepted";
+  return note.ToString() == name ? std::optional(note) : std::nullopt;
+}
+
+std::string LossNote::ToString() const {
+  return absl::StrCat(kLossNotePrefix, IdText(cluster_id), "-", absl::ToUnixMicros(since), "-",
+                      absl::ToUnixMicros(archived_by), "-", revision, is_accepted ? ".accepted" : ".found");
+}
+
+bool IsAccepted(const std::vector<LossNote>& notes, uint64_t cluster_id, absl::Time time) {
+  return std::ranges::any_of(notes, [&](const LossNote& note) {
+    return note.is_accepted && note.cluster_id == cluster_id && note.since <= time && time <= note.archived_by;
+  });
+}
+
+std::vector<LossNote> OpenLosses(const std::vector<LossNote>& notes) {
+  std::vector<LossNote> open;
+  std::ranges::copy_if(notes, std::back_inserter(open), [&notes](const LossNote& note) {
+    return !note.is_accepted && !IsAccepted(notes, note.cluster_id, note.archived_by);
+  });
+  return open;
+}
+
+bool HasOpenLoss(const std::vector<LossNote>& notes, uint64_t cluster_id) {
+  return std::ranges::count(OpenLosses(notes), cluster_id, &LossNote::cluster_id) > 0;
+}
+
+std::string LossText(const LossNote& note) {
+  return absl::StrCat("cluster ", IdText(note.cluster_id), " lacks writes at revision ", note.revision,
+                      ", archived by ", TimeText(note.archived_by));
+}
+
+absl::Status WriteLossNote(const Location& dir, const LossNote& note) {
+  if (dir.is_bucket()) return dir.Upload(note.ToString(), [](ChunkSink) { return absl::OkStatus(); });
+  const absl::Status created = storage::Disk::Real().Create(absl::StrCat(dir.name(), "/", note.ToString())).status();
+  return created.ok() || absl::IsAlreadyExists(created) ? storage::Disk::Real().SyncDir(dir.name()) : created;
+}
+
+absl::StatusOr<std::vector<LossNote>> AcceptLosses(const Location& dir) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, dir.List(kLossNotePrefix));
+  std::vector<LossNote> notes;
+  for (const std::string& name : names) {
+    if (const std::optional<LossNote> note = LossNote::Parse(name)) notes.push_back(*note);
+  }
+  std::vector<LossNote> open = OpenLosses(notes);
+  for (LossNote& note : open) {
+    note.is_accepted = true;
+    KEEL_RETURN_IF_ERROR(WriteLossNote(dir, note));
+  }
+  return open;
+}
+
+}  // namespace keel::server::archive

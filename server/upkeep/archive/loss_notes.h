@@ -1,0 +1,46 @@
+#pragma once
+
+// A member that finds lost writes (pause.h) leaves a note in the archive, so that nobody removes files before the
+// operator has accepted that loss. A note is an empty file: its name says everything (README.md).
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "server/upkeep/archive/location.h"
+
+namespace keel::server::archive {
+
+inline constexpr char kLossNotePrefix[] = "lost-";
+
+struct LossNote {
+  uint64_t cluster_id = 0;  // This cluster lacks the writes.
+  absl::Time since;         // They were archived after this time, and by the next one.
+  absl::Time archived_by;
+  int64_t revision = 0;      // One of their revisions.
+  bool is_accepted = false;  // The operator has written this note, and not a member.
+
+  // Returns nullopt if `name` is not that of a note.
+  static std::optional<LossNote> Parse(std::string_view name);
+  std::string ToString() const;
+
+  friend bool operator==(const LossNote&, const LossNote&) = default;
+};
+
+// Returns true if the operator has accepted that the cluster lacks what was archived at `time`.
+bool IsAccepted(const std::vector<LossNote>& notes, uint64_t cluster_id, absl::Time time);
+// Returns the notes that await the operator. Of those that several members have left about one loss, it returns all.
+std::vector<LossNote> OpenLosses(const std::vector<LossNote>& notes);
+bool HasOpenLoss(const std::vector<LossNote>& notes, uint64_t cluster_id);
+// Returns a text such as "cluster ID lacks writes at revision 17, archived by 2026-03-01T12:00:04Z".
+std::string LossText(const LossNote& note);
+
+// A note that exists already is no error.
+absl::Status WriteLossNote(const Location& dir, const LossNote& note);
+// Accepts all open losses, and returns them.
+absl::StatusOr<std::vector<LossNote>> AcceptLosses(const Location& dir);
+
+}  // namespace keel::server::archive

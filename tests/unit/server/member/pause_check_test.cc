@@ -1,0 +1,88 @@
+#include "server/member/start/pause_check.h"
+
+#include <gtest/gtest.h>
+
+namespace keel::server {
+namespace {
+
+class PauseCheckTest : public ::testing::Test {
+ protected:
+  static constexpr uint64_t kOwn = 1;
+  static constexpr uint64_t kFormer = 2;
+
+  // The member has paused for ten seconds from `second`, and has gone on with the next entry.
+  void Pause(int second, uint64_t held_index) {
+    BeginPause(absl::FromUnixSeconds(second), held_index, &record_);
+    EndPause(absl::FromUnixSeconds(second + 10), {held_index + 1, 1, 1}, &record_);
+  }
+  void Archive(uint64_t directory, int second, uint64_t index, int64_t revision) {
+    const archive::FileHeader header{.origin = {.directory_id = directory, .member_directories = {kOwn, kFormer}},
+                                     .last = {{index, 1, revision}, absl::FromUnixSeconds(second)}};
+    catalog_.histories.front().files.push_back(
+        {.name = archive::FileName::Of(header), .checked = archive::Checked::kHeader, .header = header});
+  }
+  // Makes a look as the audit does. Returns the revision of the finding that stands afterwards, or zero.
+  int64_t Look(uint64_t confirmed_index = 1000) {
+    PauseCheck check(record_, {.origin = {.directory_id = kOwn, .member_directories = {kOwn}}});
+    if (const auto note = check.MissingNote(catalog_); note.has_value()) catalog_.losses.push_back(*note);
+    check.Confirm(confirmed_index, {});
+    check.Conclude(catalog_, &record_);
+    return record_.passed_over().revision();
+  }
+  void Accept() {
+    for (archive::LossNote note : OpenLosses(catalog_.losses)) {
+      note.is_accepted = true;
+      catalog_.losses.push_back(note);
+    }
+  }
+
+  joining::Record record_;
+  archive::Catalog catalog_{.histories = {{}}};
+};
+
+TEST_F(PauseCheckTest, AnAcceptedLossUncoversAnEarlierOne) {
+  Pause(100, 10);
+  Pause(200, 20);
+  Archive(kOwn, 105, 15, 5);
+  Archive(kOwn, 205, 25, 7);
+  for (const int64_t revision : {7, 5}) {
+    EXPECT_EQ(Look(), revision);
+    EXPECT_EQ(Look(), revision);
+    EXPECT_EQ(OpenLosses(catalog_.losses).size(), 1u);
+    Accept();
+    EXPECT_EQ(Look(), 0);
+  }
+  EXPECT_EQ(Look(), 0);
+  EXPECT_TRUE(record_.pauses().empty());
+}
+
+TEST_F(PauseCheckTest, APauseOutlastsACleanLook) {
+  Pause(100, 10);
+  EXPECT_EQ(Look(), 0);
+  Archive(kOwn, 105, 15, 5);
+  EXPECT_EQ(Look(), 5);
+}
+
+TEST_F(PauseCheckTest, AFindingOutlastsItsFilesAndGetsItsNoteAgain) {
+  Pause(100, 10);
+  Archive(kOwn, 105, 15, 5);
+  EXPECT_EQ(Look(), 5);
+  catalog_ = {};
+  EXPECT_EQ(Look(), 5);
+  EXPECT_TRUE(HasOpenLoss(catalog_.losses, 0));
+}
+
+TEST_F(PauseCheckTest, ALaterReadDecidesAboutAFormerMembersFileWhateverItsClockSays) {
+  for (const int second : {105, 140}) {
+    for (const uint64_t confirmed_index : {14, 15}) {
+      record_ = {};
+      catalog_ = {.histories = {{}}};
+      Pause(100, 10);
+      Archive(kFormer, second, 15, 5);
+      EXPECT_EQ(Look(confirmed_index), confirmed_index < 15 ? 5 : 0);
+    }
+  }
+}
+
+}  // namespace
+}  // namespace keel::server
