@@ -86,6 +86,7 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   if (record.has_recovery()) *standing->mutable_recovery() = record.recovery();
   *standing->mutable_known_urls() = record.known_urls();
   *standing->mutable_served_without() = record.served_without();
+  standing->set_start_without_archive(record.start_without_archive());
   for (const uint64_t former : record.former_foundings()) {
     if (former != standing->founding_id() && !absl::c_linear_search(standing->former_foundings(), former))
       standing->add_former_foundings(former);
@@ -389,14 +390,24 @@ bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const 
          (member.log() != Standing::SOUND && has_had_more);
 }
 
+// Returns true if a serving member has been started without its --archive-dir since `copy` was made.
+bool Fellows::HaveGoneBackOnPurpose(const Standing& copy) const {
+  return Newest([&copy](const Standing& member) {
+           const auto listed =
+               std::ranges::find(copy.members(), member.directory_id(), &Standing::Member::directory_id);
+           return member.has_leader() && listed != copy.members().end() &&
+                  member.start_without_archive() > listed->starts();
+         }) != nullptr;
+}
+
 const Standing* Fellows::ProofOfGoingBack() const {
   const Standing* const best = BestVoter();
   if (best == nullptr || best->owes_rollback()) return nullptr;
   // A leader that has not answered may hold more than its followers.
   if (Newest(&Standing::has_leader) != nullptr && Newest(&Standing::leads) == nullptr) return nullptr;
   const bool serves = Newest(&Standing::has_leader) != nullptr;
-  return Newest([best, serves, held = LastValidIndex(*best)](const Standing& member) {
-    if (!member.is_set_back()) return false;
+  return Newest([this, best, serves, held = LastValidIndex(*best)](const Standing& member) {
+    if (!member.is_set_back() || (serves && HaveGoneBackOnPurpose(member))) return false;
     if (&member == best) return member.forgotten_index() > 0 || member.has_missed_rollback();
     const bool has_had_more = member.forgotten_index() > held || (member.has_missed_rollback() && !serves);
     // A rollback since the copy was made explains a shorter log.

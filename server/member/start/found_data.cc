@@ -599,6 +599,8 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
         record.set_started_at(now);
         RepeatIdentity(member_->identity, &record);
         NotePlace(config_, &record);
+        if (record.has_archive_dir() && config_.archive_dir.empty()) record.set_start_without_archive(record.start());
+        record.set_has_archive_dir(!config_.archive_dir.empty());
       })
       .IgnoreError();
   if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());

@@ -193,6 +193,26 @@ class LateArchiveTest(ArchiveCase):
         self.accept_loss(a)
         self.wait(lambda: self.put(a, "new") or not kept <= set(glob.glob("archive/*")))
 
+    def test_a_member_that_has_missed_a_rollback_on_purpose_ends_no_session(self):
+        a, b, c = members = self.launch(*self.static(3, *FLAGS))
+        self.archive(a, "early")
+        for member in members:
+            member.stop()
+        for member in members:
+            shutil.copytree(member.name, member.name + ".copy")
+        self.archive(self.launch(*members)[2], "kept", 40)
+        kill(*members)
+        without_notes(*members)
+        for flag in "--archive-dir=", FLAGS[0]:
+            kill(a, b)
+            a.set(flag)
+            b.set(flag)
+            self.launch(a, b)
+        lease = a.call("lease/grant", TTL=600)["ID"]
+        before = revision(a)
+        self.put(*self.launch(c), "new")
+        self.assertEqual((revision(a), a.call("lease/keepalive", ID=lease)["result"].get("TTL")), (before + 1, "600"))
+
     def test_one_lost_write_without_a_revision_is_found(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
         a.do("role", "add", "deleted")
