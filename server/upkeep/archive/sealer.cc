@@ -315,7 +315,8 @@ bool Sealer::IsBaseDue() {
   const absl::Time time_of_day = options_.time_of_day();
   const absl::Duration age =
       std::max(Current().running - progress_.running_at_base, time_of_day - progress_.base_taken);
-  if (age < options_.base_interval) return false;
+  // An older copy would repeat a base of the branch that its cluster has left, which would then seem to serve again.
+  if (age < options_.base_interval || !parts_.timeline->was_confirmed()) return false;
   const bool is_quiet = options_.is_quiet_when_idle && base_index_ == parts_.store->applied().index;
   // Even an unchanged state gets a new base at last, because retention removes only what is before a base.
   if (!is_quiet || age >= kIdleBaseIntervals * options_.base_interval) return true;

@@ -79,6 +79,11 @@ void Timeline::Confirm(absl::Time asked) {
   confirmed_ = std::max(confirmed_, asked);
 }
 
+bool Timeline::was_confirmed() const {
+  absl::MutexLock lock(&mu_);
+  return confirmed_ != absl::InfinitePast();
+}
+
 void Timeline::MarkIdle() {
   absl::MutexLock lock(&mu_);
   if (applying_.has_value() || clock_.Now() - confirmed_ > kUpToDate) return;

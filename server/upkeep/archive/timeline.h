@@ -35,6 +35,7 @@ class Timeline {
 
   // Records that everything committed before the monotonic time `asked` has been applied.
   void Confirm(absl::Time asked);
+  bool was_confirmed() const;
   // Adds a stamp that says that nothing has changed until now, if the member is up to date and is not applying.
   void MarkIdle();
 

@@ -58,6 +58,19 @@ TEST_F(ArchiverTest, AQuietMemberWritesAPieceAnHourAndKeepsItsBase) {
   EXPECT_THAT(Files(".base"), SizeIs(3));
 }
 
+TEST_F(ArchiverTest, ABaseThatIsDueAtAStartWaitsForAQuorum) {
+  n1_.options.base_interval = absl::Minutes(1);
+  StartWithBase();
+  n1_.Stop();
+  n1_.is_connected = false;
+  n1_.Start();
+  n1_.Run(absl::Minutes(2));
+  EXPECT_THAT(Files(".base"), SizeIs(1));
+  n1_.is_connected = true;
+  n1_.Run(absl::Seconds(10));
+  EXPECT_THAT(Files(".base"), SizeIs(2));
+}
+
 TEST_F(ArchiverTest, TheWindowBeginsBeforeTheFirstWrite) {
   n1_.Start();
   const uint64_t first = Write("k", "1");
