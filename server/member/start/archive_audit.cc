@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/log.h"
@@ -22,9 +23,10 @@ constexpr absl::Duration kRestInTroubleMax = absl::Seconds(30);
 constexpr absl::Duration kAuditRestMax = absl::Minutes(10);
 
 Metrics::Labels LabelsOf(const joining::Record& record) {
-  if (!record.has_passed_over()) return {};
-  return {{"revision", absl::StrCat(record.passed_over().revision())},
-          {"archived_by", archive::TimeText(absl::FromUnixMicros(record.passed_over().archived_by()))}};
+  const std::optional<joining::PassedOver> last = LastFinding(record);
+  if (!last.has_value()) return {};
+  return {{"revision", absl::StrCat(last->revision())},
+          {"archived_by", archive::TimeText(absl::FromUnixMicros(last->archived_by()))}};
 }
 
 // After the clock has been set back, the member's new files must not seem to be from a pause.
@@ -34,13 +36,14 @@ void FollowClock(absl::Time now, joining::Record* record) {
   }
 }
 
-// It blocks.
-absl::StatusOr<archive::Catalog> ScanAndNote(const std::string& place, const PauseCheck& check) {
+// It blocks. With `only_notes` the result has no other files.
+absl::StatusOr<archive::Catalog> ScanAndNote(const std::string& place, const PauseCheck& check, bool only_notes) {
   const archive::Location dir(place, {.skips_forbidden = true});
-  KEEL_ASSIGN_OR_RETURN(archive::Catalog catalog, ScanForPauses(dir, check.pauses()));
-  if (const std::optional<archive::LossNote> note = check.MissingNote(catalog); note.has_value()) {
-    KEEL_RETURN_IF_ERROR(WriteLossNote(dir, *note));
-    catalog.losses.push_back(*note);
+  KEEL_ASSIGN_OR_RETURN(archive::Catalog catalog,
+                        ScanForPauses(dir, only_notes ? std::vector<archive::Pause>() : check.pauses()));
+  for (const archive::LossNote& note : check.MissingNotes(catalog)) {
+    KEEL_RETURN_IF_ERROR(WriteLossNote(dir, note));
+    catalog.losses.push_back(note);
   }
   return catalog;
 }
@@ -91,10 +94,9 @@ absl::Duration ArchiveAudit::Step() {
   } else if (look_ == nullptr) {
     if (!record.has_owed_rollback() && Clock::Real().Now() >= next_look_) BeginLook(record);
   } else if (look_->has_listed) {
-    look_->catalog.ok() && !look_->check.pauses().empty() ? ReadWithQuorum({.began = now}) : EndLook();
+    look_->catalog.ok() && !look_->catalog->histories.empty() ? ReadWithQuorum({.began = now}) : EndLook();
   }
-  if (const int64_t time = record.passed_over().archived_by(); std::exchange(warned_of_, time) != time && time != 0) {
-    Metrics::Labels labels = LabelsOf(record);
+  if (Metrics::Labels labels = LabelsOf(record); std::exchange(warned_of_, labels) != labels && !labels.empty()) {
     KEEL_LOG_ERROR(
         "the archive has writes that this cluster lacks, so no file expires; run `keelctl doctor`",
         {{"dir", config_.archive_dir}, {"revision", labels["revision"]}, {"archived-by", labels["archived_by"]}});
@@ -138,20 +140,19 @@ void ArchiveAudit::TakeRead() {
 
 std::function<bool()> ArchiveAudit::GuardRetention() const {
   const joining::Record record = data_.join_file->record();
-  if (record.has_passed_over() || IsPaused(record)) return [] { return false; };
+  if (LastFinding(record).has_value() || IsPaused(record)) return [] { return false; };
   if (record.pauses().empty()) return nullptr;
   return [place = config_.archive_dir, check = CheckOf(record)] {
-    const absl::StatusOr<archive::Catalog> catalog = ScanAndNote(place, check);
-    return catalog.ok() && !check.FindPassedOver(*catalog).has_value();
+    const absl::StatusOr<archive::Catalog> catalog = ScanAndNote(place, check, /*only_notes=*/false);
+    return catalog.ok() && !check.ShowsLoss(*catalog);
   };
 }
 
-void ArchiveAudit::BeginLook(joining::Record record) {
-  if (seeks_only_notes_) record.clear_pauses();
+void ArchiveAudit::BeginLook(const joining::Record& record) {
   const auto look = std::make_shared<Look>(CheckOf(record));
-  const auto list = [look, place = config_.archive_dir] {
+  const auto list = [look, place = config_.archive_dir, only_notes = seeks_only_notes_] {
     const absl::Time began = Clock::Real().Now();
-    look->catalog = ScanAndNote(place, look->check);
+    look->catalog = ScanAndNote(place, look->check, only_notes);
     look->took = Clock::Real().Now() - began;
     look->has_listed = true;
   };
@@ -162,22 +163,16 @@ void ArchiveAudit::BeginLook(joining::Record record) {
 
 void ArchiveAudit::EndLook() {
   const std::shared_ptr<Look> look = std::exchange(look_, nullptr);
-  const int64_t found_before = data_.join_file->record().passed_over().archived_by();
-  bool is_concluded = false;
+  bool has_news = false;  // A new finding needs its note at once.
   if (look->catalog.ok()) {
-    const joining::Rollback rollback = LayoutOf(*data_.store).rollback();
-    const auto conclude = [&](joining::Record& record) {
-      look->check.Conclude(*look->catalog, &record);
-      ForgetPausesBefore(rollback, &record);
-    };
-    is_concluded = data_.join_file->Update(conclude).ok();
+    const auto conclude = [&](joining::Record& record) { has_news = look->check.Conclude(*look->catalog, &record); };
+    const bool is_saved = data_.join_file->Update(conclude).ok();
+    const bool has_paused_since = next_look_ != absl::InfiniteFuture();
+    has_news = has_news && is_saved;
+    seeks_only_notes_ =
+        is_saved && !has_news && !has_paused_since && archive::Location(config_.archive_dir).is_bucket();
     is_held_ = HasOpenLoss(look->catalog->losses, look->check.cluster_id());
   }
-  // A new finding needs its note at once, and one that has ended may have hidden an earlier one.
-  const bool has_news = data_.join_file->record().passed_over().archived_by() != found_before;
-  const bool has_paused_since = next_look_ != absl::InfiniteFuture();
-  if (has_news || (is_concluded && !has_paused_since))
-    seeks_only_notes_ = !has_news && archive::Location(config_.archive_dir).is_bucket();
   const absl::Time now = Clock::Real().Now();
   const absl::Duration rest =
       std::clamp(std::max((now - resumed_at_) / kAgePerRest, kRestPerAudit * look->took), kAuditRestMin,

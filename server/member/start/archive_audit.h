@@ -52,7 +52,7 @@ class ArchiveAudit {
   absl::Duration Step();
   void ReadWithQuorum(Read read);
   void TakeRead();
-  void BeginLook(joining::Record record);
+  void BeginLook(const joining::Record& record);
   void EndLook();
   PauseCheck CheckOf(const joining::Record& record) const;
 
@@ -72,7 +72,7 @@ class ArchiveAudit {
   // A bucket charges for a listing, and is not mounted late. So one look compares it, unless the pauses change.
   bool seeks_only_notes_ = false;
   std::shared_ptr<Look> look_;  // It is null between looks.
-  int64_t warned_of_ = 0;       // As PassedOver.archived_by.
+  Metrics::Labels warned_of_;
   DetachedTasks looks_;
   Job job_{"archive-audit", [this] { return Step(); }};
 };

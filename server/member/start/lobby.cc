@@ -291,8 +291,10 @@ class Lobby {
 
   // The pause only helps after an accident, so a full disk must not stop the start here.
   void NotePause(const Decision& decision, const Fellows& fellows) {
-    if (config_.archive_dir.empty() || decision.step == kRecover || decision.accepts_loss || decision.drops_fork)
-      return data_.join_file().Update([](joining::Record& record) { ForgetPauses(&record); }).IgnoreError();
+    if (decision.step == kRecover || decision.accepts_loss || decision.drops_fork)
+      return data_.join_file().Update([](joining::Record& record) { record.clear_pauses(); }).IgnoreError();
+    // The flag may only have been forgotten. The pause then lasts until a start has it again.
+    if (config_.archive_dir.empty() && !data_.join_file().record().has_archive_dir()) return;
     const archive::Progress progress = ReadArchiveProgress(config_);
     const absl::Time from = LastRunEnd(progress, data_.join_file().record());
     const bool begins_to_archive = !progress.sealed.has_value();

@@ -9,11 +9,6 @@ namespace {
 
 constexpr int kPausesMax = 256;
 
-void ErasePauses(joining::Record* record, absl::FunctionRef<bool(const joining::Pause&)> test) {
-  auto& pauses = *record->mutable_pauses();
-  pauses.erase(std::remove_if(pauses.begin(), pauses.end(), test), pauses.end());
-}
-
 }  // namespace
 
 bool IsPaused(const joining::Record& record) {
@@ -26,6 +21,8 @@ void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record) {
     // A longer pause hides no write. The first one stays as it is, because it may be of another kind.
     pauses[2].set_from(std::min(pauses[1].from(), pauses[2].from()));
     pauses[2].set_held_index(pauses[1].held_index());
+    if (!pauses[2].has_passed_over() && pauses[1].has_passed_over())
+      *pauses[2].mutable_passed_over() = pauses[1].passed_over();
     pauses.DeleteSubrange(1, 1);
   }
   joining::Pause& pause = *record->add_pauses();
@@ -34,7 +31,7 @@ void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record) {
 }
 
 void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record) {
-  ForgetPauses(record);
+  record->clear_pauses();
   BeginPause(absl::UnixEpoch(), sponsor != nullptr ? sponsor->applied_index() : 0, record);
   if (sponsor == nullptr) return;
   record->mutable_pauses(0)->set_ends_by_joining(true);
@@ -50,23 +47,24 @@ void EndPause(absl::Time until, const archive::Position& resumed, joining::Recor
   pause.set_revision(resumed.revision);
 }
 
-void ForgetPauses(joining::Record* record) {
-  record->clear_pauses();
-  record->clear_passed_over();
+std::optional<joining::PassedOver> LastFinding(const joining::Record& record) {
+  const auto last = std::find_if(record.pauses().rbegin(), record.pauses().rend(),
+                                 [](const joining::Pause& pause) { return pause.has_passed_over(); });
+  return last != record.pauses().rend() ? std::optional(last->passed_over()) : std::nullopt;
 }
 
 void ForgetPausesBefore(const joining::Rollback& rollback, joining::Record* record) {
   if (rollback.is_unasked()) return;
-  ErasePauses(record, [&rollback](const joining::Pause& pause) { return pause.held_index() < rollback.index(); });
-  if (record->passed_over().held_index() < rollback.index()) record->clear_passed_over();
+  auto& pauses = *record->mutable_pauses();
+  const auto is_before = [&rollback](const joining::Pause& pause) { return pause.held_index() < rollback.index(); };
+  pauses.erase(std::remove_if(pauses.begin(), pauses.end(), is_before), pauses.end());
 }
 
 PauseCheck::PauseCheck(const joining::Record& record, Member member) : member_(std::move(member)) {
-  if (record.has_passed_over()) standing_ = record.passed_over();
   const uint64_t consent_index = member_.rollback.is_unasked() ? 0 : member_.rollback.index();
   for (const joining::Pause& pause : record.pauses()) {
     member_.ancestry = MergeAncestries(pause.ancestry(), member_.ancestry);
-    if (standing_.has_value() && pause.held_index() <= standing_->held_index()) continue;
+    if (pause.has_passed_over()) standing_.push_back(NoteOf(pause.passed_over()));
     absl::Time from = absl::FromUnixMicros(pause.from());
     if (pause.ends_by_joining()) {
       const absl::Time known_from = FirstElectionFrom(member_.ancestry, consent_index);
@@ -78,15 +76,17 @@ PauseCheck::PauseCheck(const joining::Record& record, Member member) : member_(s
   }
 }
 
-std::optional<archive::LossNote> PauseCheck::MissingNote(const archive::Catalog& catalog) const {
-  if (!standing_.has_value()) return std::nullopt;
-  const archive::LossNote note{.cluster_id = cluster_id(),
-                               .since = absl::FromUnixMicros(standing_->since()),
-                               .archived_by = absl::FromUnixMicros(standing_->archived_by()),
-                               .revision = standing_->revision()};
-  if (std::ranges::count(catalog.losses, note) > 0 || IsAccepted(catalog.losses, cluster_id(), note.archived_by))
-    return std::nullopt;
-  return note;
+archive::LossNote PauseCheck::NoteOf(const joining::PassedOver& finding) const {
+  return {cluster_id(), absl::FromUnixMicros(finding.since()), absl::FromUnixMicros(finding.archived_by()),
+          finding.revision()};
+}
+
+std::vector<archive::LossNote> PauseCheck::MissingNotes(const archive::Catalog& catalog) const {
+  std::vector<archive::LossNote> missing = standing_;
+  std::erase_if(missing, [&catalog](const archive::LossNote& note) {
+    return std::ranges::count(catalog.losses, note) > 0 || IsAccepted(catalog.losses, note);
+  });
+  return missing;
 }
 
 void PauseCheck::Confirm(uint64_t index, const joining::Ancestry& ancestry) {
@@ -94,41 +94,54 @@ void PauseCheck::Confirm(uint64_t index, const joining::Ancestry& ancestry) {
   member_.ancestry = MergeAncestries(member_.ancestry, ancestry);
 }
 
-std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Catalog& catalog) const {
+std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Catalog& catalog,
+                                                              const archive::Pause& pause) const {
   const auto lacks = [this](const archive::FileHeader& file, absl::Time committed_by) {
     const raft::EntryId end{raft::Term(file.last.position.term), raft::Index(file.last.position.index)};
     return end.index.value() > confirmed_index_ || RulesOut(member_.ancestry, end, file.leader_process, committed_by);
   };
   // Clusters with other static flags may share the place, as they may at a founding whose archive can be read.
-  archive::Catalog before_founding = catalog;
-  std::erase_if(before_founding.histories, [this](const archive::History& history) {
-    return member_.has_static_flags && history.cluster_id != cluster_id();
-  });
-  for (auto pause = pauses_.rbegin(); pause != pauses_.rend(); ++pause) {
-    const std::optional<archive::Moment> lost =
-        FindLostWrites(pause->from == absl::UnixEpoch() ? before_founding : catalog, member_.origin, *pause, lacks);
-    if (!lost.has_value()) continue;
-    // Other members may have archived further writes of that side, and may have served before this one.
-    const absl::Time resumed = std::min(pause->until, FirstElectionAfter(member_.ancestry, lost->time));
-    joining::PassedOver passed;
-    passed.set_revision(lost->position.revision);
-    passed.set_since(absl::ToUnixMicros(std::min(pause->from, lost->time)));
-    passed.set_archived_by(absl::ToUnixMicros(std::max(lost->time, resumed)));
-    passed.set_held_index(pause->held_index);
-    return passed;
+  std::optional<archive::Catalog> own;
+  if (pause.from == absl::UnixEpoch() && member_.has_static_flags) {
+    std::erase_if(own.emplace(catalog).histories,
+                  [this](const archive::History& history) { return history.cluster_id != cluster_id(); });
   }
-  return std::nullopt;
+  const std::optional<archive::Moment> lost =
+      FindLostWrites(own.has_value() ? *own : catalog, member_.origin, pause, lacks);
+  if (!lost.has_value()) return std::nullopt;
+  // Other members may have archived further writes of that side, and may have served before this one.
+  const absl::Time resumed = std::min(pause.until, FirstElectionAfter(member_.ancestry, lost->time));
+  joining::PassedOver passed;
+  passed.set_revision(lost->position.revision);
+  passed.set_since(absl::ToUnixMicros(std::min(pause.from, lost->time)));
+  passed.set_archived_by(absl::ToUnixMicros(std::max(lost->time, resumed)));
+  return passed;
 }
 
-void PauseCheck::Conclude(const archive::Catalog& catalog, joining::Record* record) const {
-  // The pause goes with the finding, because the other side may still be writing.
-  if (standing_.has_value() &&
-      IsAccepted(catalog.losses, cluster_id(), absl::FromUnixMicros(standing_->archived_by()))) {
-    ErasePauses(record, [this](const joining::Pause& pause) { return pause.held_index() == standing_->held_index(); });
-    record->clear_passed_over();
+bool PauseCheck::ShowsLoss(const archive::Catalog& catalog) const {
+  return std::ranges::any_of(pauses_, [&](const auto& pause) { return FindPassedOver(catalog, pause).has_value(); });
+}
+
+bool PauseCheck::Conclude(const archive::Catalog& catalog, joining::Record* record) const {
+  bool has_news = false;
+  int64_t later_revision = 0;  // A recovery without this member shows in all pauses before it, and counts for the last.
+  for (auto pause = record->mutable_pauses()->rbegin(); pause != record->mutable_pauses()->rend(); ++pause) {
+    if (pause->has_passed_over() && IsAccepted(catalog.losses, NoteOf(pause->passed_over()))) {
+      pause->clear_passed_over();
+      has_news = true;
+    }
+    const auto compared = std::ranges::find(pauses_, absl::FromUnixMicros(pause->until()), &archive::Pause::until);
+    const auto found = compared != pauses_.end() ? FindPassedOver(catalog, *compared) : std::nullopt;
+    if (!found.has_value() || (found->archived_by() > pause->until() && found->revision() == later_revision)) continue;
+    later_revision = found->revision();
+    // Files of the pause may arrive late. Those of a side that goes on writing would never end.
+    const bool has_grown =
+        found->revision() > pause->passed_over().revision() && found->archived_by() <= pause->until();
+    if (pause->has_passed_over() && !has_grown) continue;
+    *pause->mutable_passed_over() = *found;
+    has_news = true;
   }
-  if (const std::optional<joining::PassedOver> passed = FindPassedOver(catalog); passed.has_value())
-    *record->mutable_passed_over() = *passed;
+  return has_news;
 }
 
 }  // namespace keel::server

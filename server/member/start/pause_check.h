@@ -21,8 +21,8 @@ void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record);
 void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record);
 // Notes that a read with a quorum, which began at `until`, has left the member at `resumed`.
 void EndPause(absl::Time until, const archive::Position& resumed, joining::Record* record);
-// Call it when the operator gives up what the archive may have beyond the member's data.
-void ForgetPauses(joining::Record* record);
+// Returns the finding of the last pause that has one, or nullopt.
+std::optional<joining::PassedOver> LastFinding(const joining::Record& record);
 // A recovery or an accepted loss on any member has the operator's consent.
 void ForgetPausesBefore(const joining::Rollback& rollback, joining::Record* record);
 
@@ -36,25 +36,26 @@ class PauseCheck {
     bool has_static_flags = false;
   };
 
-  // While a finding stands, only the later pauses of `record` are compared.
   PauseCheck(const joining::Record& record, Member member);
 
   const std::vector<archive::Pause>& pauses() const { return pauses_; }
   uint64_t cluster_id() const { return member_.origin.cluster_id; }
-  // Returns the note that the archive needs for the standing finding, or nullopt.
-  std::optional<archive::LossNote> MissingNote(const archive::Catalog& catalog) const;
+  // Returns the notes that the archive lacks for the standing findings.
+  std::vector<archive::LossNote> MissingNotes(const archive::Catalog& catalog) const;
 
   // Notes that a read with a quorum, which began after the archive was listed, has ended at this entry.
   void Confirm(uint64_t index, const joining::Ancestry& ancestry);
-  // Returns what the last pause with lost writes shows.
-  std::optional<joining::PassedOver> FindPassedOver(const archive::Catalog& catalog) const;
-  // Puts the outcome into `record`. A pause stays after a clean look, because that may have been into a mount point or
-  // a mistyped place.
-  void Conclude(const archive::Catalog& catalog, joining::Record* record) const;
+  bool ShowsLoss(const archive::Catalog& catalog) const;
+  // Puts the outcome into `record`, and returns true if a finding has changed. A pause stays after a clean look,
+  // because that may have been into a mount point or a mistyped place.
+  bool Conclude(const archive::Catalog& catalog, joining::Record* record) const;
 
  private:
+  archive::LossNote NoteOf(const joining::PassedOver& finding) const;
+  std::optional<joining::PassedOver> FindPassedOver(const archive::Catalog& catalog, const archive::Pause& pause) const;
+
   Member member_;
-  std::optional<joining::PassedOver> standing_;
+  std::vector<archive::LossNote> standing_;
   std::vector<archive::Pause> pauses_;
   uint64_t confirmed_index_ = UINT64_MAX;
 };

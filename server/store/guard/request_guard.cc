@@ -78,7 +78,8 @@ class RequestGuard : public std::enable_shared_from_this<RequestGuard> {
   }
 
   // Runs `again` after a pause. If the request cannot wait that long, `refuse` gets the reason instead.
-  void Poll(absl::Status reason, void (RequestGuard::*again)(), std::function<void(const absl::Status&)> refuse) {
+  void Poll(absl::Status reason, void (RequestGuard::*again)(),
+            const std::function<void(const absl::Status&)>& refuse) {
     const absl::Time due = member_.clock->Now() + kGatePoll;
     if (caller_.is_cancelled() || due + kGatePoll >= caller_.deadline) return refuse(reason);
     if (caller_.timeline != nullptr) caller_.timeline->was_delayed = true;

@@ -194,6 +194,29 @@ void DropFilesAtForks(History* history) {
   });
 }
 
+std::vector<LossNote> FindUnaskedLosses(const History& history) {
+  Catalog catalog{.histories = {history}};
+  SeparateBranches(&catalog);
+  if (catalog.histories.back().is_contested()) return {};
+  const FileList kept = UsableFilesOf(catalog.histories.back());
+  absl::Time last_skip = absl::InfinitePast();
+  for (size_t i = 1; i < kept.size(); ++i) {
+    if (SkipsRevisions(kept[i - 1], kept[i])) last_skip = std::max(last_skip, EndTime(kept[i]));
+  }
+  std::set<uint64_t> listed;
+  std::vector<LossNote> losses;
+  for (auto branch = catalog.histories.rbegin(); branch != catalog.histories.rend(); ++branch) {
+    FileList own = UsableFilesOf(*branch);
+    std::erase_if(own, [&listed](const ArchiveFile* file) { return !listed.insert(BranchIdOf(*file)).second; });
+    if (!branch->is_abandoned || own.empty()) continue;
+    // A side that was given up may have served beyond the recovery, so its beginning counts.
+    const auto [first, last] = std::ranges::minmax(own, {}, EndTime);
+    if (const absl::Time since = first->header.first.time; since >= last_skip)
+      losses.push_back({history.cluster_id, std::min(since, EndTime(last)), EndTime(last), HighestRevisionOf(*branch)});
+  }
+  return losses;
+}
+
 void SeparateBranches(Catalog* catalog, absl::Time now) {
   std::vector<History>& histories = catalog->histories;
   for (auto at = std::ssize(histories) - 1; at >= 0; --at) {

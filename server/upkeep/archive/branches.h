@@ -13,6 +13,10 @@ namespace keel::server::archive {
 // A branch that ends after the time `now` has had a wrong clock, so it contests the others instead of outranking them.
 void SeparateBranches(Catalog* catalog, absl::Time now = absl::Now());
 
+// Returns a note for each branch that the cluster has abandoned without a skip of revisions, which a recovery would
+// have made. Returns none while the history is contested.
+std::vector<LossNote> FindUnaskedLosses(const History& history);
+
 // Returns an id for the branch that has this file. It keeps its meaning when another branch becomes the kept one.
 uint64_t BranchIdOf(const ArchiveFile& file);
 

@@ -56,8 +56,8 @@ struct Catalog {
   std::string dir;
   std::vector<History> histories;  // Oldest first.
   std::vector<LossNote> losses = {};
-  size_t other_files = 0;          // The number of files whose names do not belong to an archive.
-  bool has_identities = false;     // Encrypted contents that were checked were also authenticated.
+  size_t other_files = 0;       // The number of files whose names do not belong to an archive.
+  bool has_identities = false;  // Encrypted contents that were checked were also authenticated.
 };
 
 // Reads each file as far as `depth` says, and notes damage in the file's entry. An error means that the directory or a

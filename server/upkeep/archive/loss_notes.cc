@@ -1,7 +1,8 @@
 #include "server/upkeep/archive/loss_notes.h"
 
 #include <algorithm>
-#include <iterator>
+#include <tuple>
+#include <utility>
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -31,17 +32,19 @@ std::string LossNote::ToString() const {
                       absl::ToUnixMicros(archived_by), "-", revision, is_accepted ? ".accepted" : ".found");
 }
 
-bool IsAccepted(const std::vector<LossNote>& notes, uint64_t cluster_id, absl::Time time) {
-  return std::ranges::any_of(notes, [&](const LossNote& note) {
-    return note.is_accepted && note.cluster_id == cluster_id && note.since <= time && time <= note.archived_by;
+bool IsAccepted(const std::vector<LossNote>& notes, const LossNote& loss) {
+  return std::ranges::any_of(notes, [&loss](const LossNote& note) {
+    return note.is_accepted && note.cluster_id == loss.cluster_id && note.since <= loss.archived_by &&
+           loss.archived_by <= note.archived_by && loss.revision <= note.revision;
   });
 }
 
 std::vector<LossNote> OpenLosses(const std::vector<LossNote>& notes) {
-  std::vector<LossNote> open;
-  std::ranges::copy_if(notes, std::back_inserter(open), [&notes](const LossNote& note) {
-    return !note.is_accepted && !IsAccepted(notes, note.cluster_id, note.archived_by);
-  });
+  std::vector<LossNote> open = notes;
+  std::erase_if(open, [&notes](const LossNote& note) { return note.is_accepted || IsAccepted(notes, note); });
+  const auto loss = [](const LossNote& note) { return std::tuple(note.archived_by, note.cluster_id, note.revision); };
+  std::ranges::sort(open, {}, [&loss](const LossNote& note) { return std::pair(loss(note), note.since); });
+  open.erase(std::ranges::unique(open, {}, loss).begin(), open.end());
   return open;
 }
 
@@ -60,7 +63,7 @@ absl::Status WriteLossNote(const Location& dir, const LossNote& note) {
   return created.ok() || absl::IsAlreadyExists(created) ? storage::Disk::Real().SyncDir(dir.name()) : created;
 }
 
-absl::StatusOr<std::vector<LossNote>> AcceptLosses(const Location& dir) {
+absl::StatusOr<std::vector<LossNote>> AcceptLastLoss(const Location& dir) {
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, dir.List(kLossNotePrefix));
   std::vector<LossNote> notes;
   for (const std::string& name : names) {
@@ -68,8 +71,9 @@ absl::StatusOr<std::vector<LossNote>> AcceptLosses(const Location& dir) {
   }
   std::vector<LossNote> open = OpenLosses(notes);
   for (LossNote& note : open) {
-    note.is_accepted = true;
-    KEEL_RETURN_IF_ERROR(WriteLossNote(dir, note));
+    const LossNote& last = open.back();
+    note.is_accepted = &note == &last || (note.cluster_id == last.cluster_id && note.archived_by > last.since);
+    if (note.is_accepted) KEEL_RETURN_IF_ERROR(WriteLossNote(dir, note));
   }
   return open;
 }

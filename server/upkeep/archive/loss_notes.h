@@ -20,8 +20,8 @@ struct LossNote {
   uint64_t cluster_id = 0;  // This cluster lacks the writes.
   absl::Time since;         // They were archived after this time, and by the next one.
   absl::Time archived_by;
-  int64_t revision = 0;      // One of their revisions.
-  bool is_accepted = false;  // The operator has written this note, and not a member.
+  int64_t revision = 0;      // The last one that is known.
+  bool is_accepted = false;  // This note is the operator's consent.
 
   // Returns nullopt if `name` is not that of a note.
   static std::optional<LossNote> Parse(std::string_view name);
@@ -30,9 +30,9 @@ struct LossNote {
   friend bool operator==(const LossNote&, const LossNote&) = default;
 };
 
-// Returns true if the operator has accepted that the cluster lacks what was archived at `time`.
-bool IsAccepted(const std::vector<LossNote>& notes, uint64_t cluster_id, absl::Time time);
-// Returns the notes that await the operator. Of those that several members have left about one loss, it returns all.
+// Returns true if one of the `notes` accepts the revision of `loss`, and the time by which it was archived.
+bool IsAccepted(const std::vector<LossNote>& notes, const LossNote& loss);
+// Returns the notes that await the operator, oldest first. Of those that differ only in `since`, it returns the widest.
 std::vector<LossNote> OpenLosses(const std::vector<LossNote>& notes);
 bool HasOpenLoss(const std::vector<LossNote>& notes, uint64_t cluster_id);
 // Returns a text such as "cluster ID lacks writes at revision 17, archived by 2026-03-01T12:00:04Z".
@@ -40,7 +40,8 @@ std::string LossText(const LossNote& note);
 
 // A note that exists already is no error.
 absl::Status WriteLossNote(const Location& dir, const LossNote& note);
-// Accepts all open losses, and returns them.
-absl::StatusOr<std::vector<LossNote>> AcceptLosses(const Location& dir);
+// Accepts the last open loss, which is the one that the members report. Returns the notes that were open before, with
+// those of that loss marked as accepted.
+absl::StatusOr<std::vector<LossNote>> AcceptLastLoss(const Location& dir);
 
 }  // namespace keel::server::archive

@@ -35,19 +35,29 @@ bool IsByMember(const ArchiveFile* file, const Origin& own) {
 }
 
 bool IsLost(const ArchiveFile* file, const Origin& own, const Pause& pause, LogTest lacks) {
-  const bool is_own = file->name.directory_id == own.directory_id;
-  // Another member checks its own files. They count here only if a recovery has left this member out.
-  if (!is_own && IsByMember(file, own))
-    return EndTime(file) > pause.from && HasGoneOnWithout(file, own.directory_id, pause.resumed.revision);
-  // A former member's clock may have been wrong. A leader's may be fast, which cannot make a held entry a lost one.
-  const absl::Duration skew = is_own ? absl::ZeroDuration() : kClockSkewMax;
-  if (EndTime(file) <= pause.from || EndTime(file) - skew >= pause.until) return false;
-  const absl::Time committed_by = EndTime(file) + skew;
-  const bool was_held = is_own && EndIndex(file) <= pause.held_index;
-  const Position& end = file->header.last.position;
-  const bool is_beyond = end.index > pause.resumed.index || !MayPrecede(end, pause.resumed);
-  return (is_beyond && committed_by < pause.until) ||
-         lacks(file->header, was_held ? absl::InfiniteFuture() : committed_by);
+  if (EndTime(file) <= pause.from) return false;
+  if (file->name.directory_id == own.directory_id) {
+    if (EndTime(file) >= pause.until) return false;
+    const Position& end = file->header.last.position;
+    if (end.index > pause.resumed.index || !MayPrecede(end, pause.resumed)) return true;
+    // A leader's clock may be fast, which cannot make a held entry a lost one.
+    return lacks(file->header, end.index <= pause.held_index ? absl::InfiniteFuture() : EndTime(file));
+  }
+  const bool is_by_member = IsByMember(file, own);
+  if (is_by_member && HasGoneOnWithout(file, own.directory_id, pause.resumed.revision)) return true;
+  // The writer's clock may be wrong. Only a former member's time counts as evidence, because nothing else may be left.
+  return EndTime(file) - kClockSkewMax < pause.until &&
+         lacks(file->header, is_by_member ? absl::InfiniteFuture() : EndTime(file) + kClockSkewMax);
+}
+
+// The consent also holds for what the other side has written since the pause.
+bool HasConsent(const ArchiveFile* file, const std::vector<LossNote>& notes, uint64_t cluster_id, const Pause& pause) {
+  const auto is_about_pause = [&](const LossNote& note) {
+    return note.is_accepted && note.cluster_id == cluster_id && note.since <= EndTime(file) &&
+           note.archived_by > pause.from;
+  };
+  return (EndTime(file) >= pause.until && std::ranges::any_of(notes, is_about_pause)) ||
+         IsAccepted(notes, {.cluster_id = cluster_id, .archived_by = EndTime(file), .revision = EndRevision(file)});
 }
 
 }  // namespace
@@ -86,9 +96,11 @@ std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, 
       lost.insert(lost.end(), files.begin(), files.end());
     }
   }
-  std::erase_if(lost,
-                [&](const ArchiveFile* file) { return IsAccepted(catalog.losses, own.cluster_id, EndTime(file)); });
-  return lost.empty() ? std::nullopt : std::optional(std::ranges::max(lost, {}, EndTime)->header.last);
+  std::erase_if(lost, [&](const ArchiveFile* file) { return HasConsent(file, catalog.losses, own.cluster_id, pause); });
+  if (lost.empty()) return std::nullopt;
+  Moment end = std::ranges::max(lost, {}, EndTime)->header.last;
+  end.position = std::ranges::max(lost, {}, EndRevision)->header.last.position;
+  return end;
 }
 
 }  // namespace keel::server::archive

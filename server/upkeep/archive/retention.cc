@@ -61,11 +61,7 @@ bool IsReadable(const Location& dir, const FileName& name) {
 // has been copied.
 bool MayHaveBranches(const History& history) {
   const FileList read = UsableFilesOf(history);
-  const auto skips = [](const ArchiveFile* file, const ArchiveFile* next) {
-    const auto entries = static_cast<int64_t>(EndIndex(next) - EndIndex(file));
-    return std::abs(EndRevision(next) - EndRevision(file)) - entries >= kSkippedRevisionsMin;
-  };
-  if (std::ranges::adjacent_find(read, skips) != read.end()) return true;
+  if (std::ranges::adjacent_find(read, SkipsRevisions) != read.end()) return true;
   std::map<uint64_t, absl::Time> reached;
   for (const ArchiveFile* const file : read) {
     if (EndTime(file) < std::exchange(reached[file->name.directory_id], EndTime(file))) return true;
@@ -172,6 +168,19 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
   return absl::OkStatus();
 }
 
+// No member may have looked at these files yet, and none does with --archive-command.
+absl::Status NoteUnaskedLosses(const Location& dir, Catalog* catalog) {
+  for (const History& history : catalog->histories) {
+    if (!MayHaveBranches(history)) continue;
+    for (const LossNote& loss : FindUnaskedLosses(history)) {
+      if (IsAccepted(catalog->losses, loss)) continue;
+      KEEL_RETURN_IF_ERROR(WriteLossNote(dir, loss));
+      catalog->losses.push_back(loss);
+    }
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<Pruned> PruneMember(const Location& dir, RetentionRule rule) {
@@ -196,6 +205,7 @@ absl::StatusOr<Pruned> PruneMember(const Location& dir, RetentionRule rule) {
 
 absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by) {
   KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
+  if (OpenLosses(catalog.losses).empty()) KEEL_RETURN_IF_ERROR(NoteUnaskedLosses(dir, &catalog));
   if (const std::vector<LossNote> open = OpenLosses(catalog.losses); !open.empty()) {
     return absl::FailedPreconditionError(
         absl::StrCat("no file is removed, because ", LossText(open.back()),

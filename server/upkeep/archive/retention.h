@@ -43,7 +43,7 @@ struct Pruned {
 absl::StatusOr<Pruned> PruneMember(const Location& dir, RetentionRule rule);
 
 // Removes, for every member, the files that precede its newest base snapshot taken by `taken_by`. Returns their number.
-// It refuses while any loss awaits the operator.
+// It notes the losses that the files alone show, and refuses while any loss awaits the operator.
 absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by);
 
 }  // namespace keel::server::archive

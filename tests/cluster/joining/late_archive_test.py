@@ -63,7 +63,7 @@ class ArchiveCase(OutageCase):
 
     def accept_loss(self, *members):
         self.wait(lambda: all(member.metric(HELD) for member in members))
-        self.assertIn(b"accepted that cluster", must(KEELCTL, "archive", "accept-loss", "archive"))
+        self.assertIn(b"accepted: cluster", must(KEELCTL, "archive", "accept-loss", "archive"))
         self.wait(lambda: not any(member.metric(HELD) for member in members))
         self.assertEqual({member.metric(PASSED_OVER) for member in members}, {0})
 
@@ -177,21 +177,49 @@ class LateArchiveTest(ArchiveCase):
         self.wait(lambda: self.put(c, "new") or "removed expired files" in c.log())
         self.assertNotIn("writes that this cluster lacks", c.log())
 
-    def test_the_note_of_a_loss_outlasts_the_members_own_finding(self):
+    def test_the_note_of_a_loss_outlasts_a_recovery(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
         self.roll_back([a], take_archive_down)
         bring_archive_back(a)
         self.wait(lambda: a.metric(HELD))
         kept = set(glob.glob("archive/*"))
-        for flags in ["--archive-dir="], [*FLAGS, *BRIEF]:
-            a.stop()
-            a.set(*flags)
-            self.launch(a)
-        self.advice("no file expires in the archive of .*\n.*accept-loss", a)
+        a.stop()
+        a.set(*BRIEF, "--force-new-cluster")
+        self.advice("no file expires in the archive of .*\n.*accept-loss", *self.launch(a))
         self.wait(lambda: self.put(a, "new") or len(glob.glob("archive/*.base")) > 6)
         self.assertLessEqual(kept, set(glob.glob("archive/*")))
         self.accept_loss(a)
-        self.wait(lambda: self.put(a, "new") or not kept <= set(glob.glob("archive/*")))
+
+    def test_a_start_without_the_flag_is_no_consent_to_remove_the_writes(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        reached = self.roll_back([a], lambda: a.set("--archive-dir="))
+        for _ in range(30):
+            self.put(a, "new")
+        lost = set(glob.glob("archive/*"))
+        a.stop()
+        a.set(*FLAGS, *BRIEF)
+        self.finds(reached, *self.launch(a))
+        self.accept_loss(a)
+        self.wait(lambda: self.put(a, "new") or not lost <= set(glob.glob("archive/*")))
+
+    def test_prune_notes_the_losses_behind_an_archive_command_and_each_needs_its_consent(self):
+        os.mkdir("archive")
+        (a,) = self.launch(*self.static(1, f"--archive-command=cp %p {os.getcwd()}/archive/%f", FLAGS[1]))
+        reached = []
+        for _ in range(2):
+            reached.append(self.roll_back([a], lambda: None))
+            self.archive(a, "new", 20)
+            a.stop()
+            put_back(a)
+            a.set(f"--data-dir={a.name}")
+            remove_note(a.name + ".copy")
+            remove_note(a.name)
+            self.launch(a)
+        prune = KEELCTL, "archive", "prune", "archive", "--retention=1ms"
+        for each in reversed(reached):
+            self.assertIn(f"lacks writes at revision {each},", run(*prune).text)
+            self.assertRegex(must(KEELCTL, "archive", "accept-loss", "archive").decode(), f"accepted: .* revision {each},")
+        must(*prune)
 
     def test_a_member_that_has_missed_a_rollback_on_purpose_ends_no_session(self):
         a, b, c = members = self.launch(*self.static(3, *FLAGS))
@@ -393,6 +421,13 @@ class PartlyArchivingTest(ArchiveCase):
         a.set(*FLAGS)
         self.launch(a)[0].do("member", "remove", f"{int(listed(a)[c.name]['ID']):x}")
         self.finds(reached, a)
+
+    def test_a_member_that_begins_to_archive_finds_the_lost_writes_of_a_dead_one(self):
+        a, *_ = members = self.static(3)
+        reached = self.lose_archivist(*members)
+        a.stop()
+        a.set(*FLAGS)
+        self.finds(reached, *self.launch(a))
 
     def test_members_that_have_served_beside_a_rehearsal_do_not_wait_for_it(self):
         a, b, c = members = self.three_with_one_archive()

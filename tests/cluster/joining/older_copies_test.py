@@ -10,7 +10,7 @@ import shutil
 
 from harness import KEELCTL, Server, b64, eventually, must, remove_note, write
 from members import listed, lose
-from outage_test import QUICK, OutageCase, kill, set_aside, spoil_log
+from outage_test import QUICK, OutageCase, kill, prune_with_consent, set_aside, spoil_log
 from with_log_test import restore
 
 
@@ -821,11 +821,11 @@ class ArchiveBranchTest(OutageCase):
         reach = archive_with_base("x", 200)
         self.go_back(*without_notes(a))
         archive_with_base("b", 1)
-        must(KEELCTL, "archive", "prune", "archive", "--retention=1ms")
+        prune_with_consent()
         self.assertEqual(self.branches()[-1], ["a", "b"])
         self.launch(a)
         archive_with_base("c", reach)
-        must(KEELCTL, "archive", "prune", "archive", "--retention=1ms")
+        prune_with_consent()
         self.assertEqual(self.branches(), [["a", "b", "c"]])
 
     def test_older_copies_wait_if_the_archive_has_more(self):

@@ -35,6 +35,17 @@ def set_aside():
     return glob.glob("**/damaged-*", recursive=True) + glob.glob("**/former-*", recursive=True)
 
 
+def accept_any_loss(archive="archive"):
+    return run(KEELCTL, "archive", "accept-loss", archive).returncode == 0
+
+
+def prune_with_consent(archive="archive"):
+    """Returns the output of the first prune that no loss holds back."""
+    while (done := run(KEELCTL, "archive", "prune", archive, "--retention=1ms")).returncode != 0:
+        assert accept_any_loss(archive), done.text
+    return done.text
+
+
 class OutageCase(JoinCase):
     def static(self, count, *flags):
         return introduce([Server(self, *QUICK, *flags) for _ in range(count)])

@@ -9,7 +9,7 @@ from backups import restore_flags
 from harness import KEELCTL, must, read, run
 from members import lose
 from older_copies_test import copy, without_notes
-from outage_test import QUICK, OutageCase, kill, set_aside
+from outage_test import QUICK, OutageCase, accept_any_loss, kill, set_aside
 
 
 def restore(*members):
@@ -125,7 +125,7 @@ class TwoSidesTest(OutageCase):
         self.put(original)
         self.wait(lambda: original.log().count("wrote a base") > bases)
         self.put(original)
-        self.wait(lambda: len(re.findall("(keeping|removed) expired files", original.log())) > 5)
+        self.wait(lambda: not accept_any_loss() and len(re.findall("(keeping|removed) expired files", original.log())) > 5)
         original.stop()
         self.assertCountEqual(self.restore_each_side("kept", "other side"), [["kept"], ["other side"]])
 

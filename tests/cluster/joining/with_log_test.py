@@ -10,7 +10,15 @@ import struct
 
 from harness import KEELCTL, b64, leader_first, must, remove_note, run, write
 from members import lose
-from outage_test import QUICK, OutageCase, cut_tables, kill, spoil_log
+from outage_test import (
+    QUICK,
+    OutageCase,
+    accept_any_loss,
+    cut_tables,
+    kill,
+    prune_with_consent,
+    spoil_log,
+)
 
 
 def lose_states(*members):
@@ -395,15 +403,16 @@ class WithLogTest(OutageCase):
         self.go_on_behind_the_archive(b, c)
         self.archive_keys(b, [1, 2])
         shutil.copytree("archive", "pruned", ignore=shutil.ignore_patterns(".*", "*.partial"))
-        self.assertEqual(run(KEELCTL, "archive", "prune", "pruned", "--retention=1ms").returncode, 0)
+        prune_with_consent("pruned")
         self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=pruned", log=""))
 
         # The kept side must not remove only the beginning of the other one, whose rest would then look like its future.
         self.wait(lambda: b.ctl("member", "remove", a.name).returncode == 0)
+        self.wait(accept_any_loss)
         seen = set(glob.glob("archive/*.base"))
         enough = len(seen) + 8
         self.wait(lambda: seen.update(glob.glob("archive/*.base")) or len(seen) >= enough)
-        self.wait(lambda: "keeping expired files" in b.log())
+        self.wait(lambda: not accept_any_loss() and "keeping expired files" in b.log())
         kill(b, c)
         self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=archive", log=""))
 
@@ -429,7 +438,7 @@ class WithLogTest(OutageCase):
         self.wait(lambda: "contested" in run(KEELCTL, "archive", "status", "archive").text)
         a.stop()
         self.assertIn("contested", run(KEELCTL, "archive", "status", "archive").text)
-        self.assertIn("removed 0 files", run(KEELCTL, "archive", "prune", "archive", "--retention=1ms").text)
+        self.assertIn("removed 0 files", prune_with_consent())
         refused = run(KEELCTL, "restore", "--from=archive", "--data-dir=refused")
         self.assertNotEqual(refused.returncode, 0)
         sides = [restore(*self.static(1), "restore", "--from=archive", f"--history={side}", log="")

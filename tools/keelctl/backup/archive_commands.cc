@@ -220,14 +220,15 @@ Outcome RunArchivePrune(Context& context, const ArchiveFlags& flags) {
 
 Outcome RunArchiveAcceptLoss(Context& context, const ArchiveFlags& flags) {
   if (Outcome refused = flags.CheckDir(); refused.code != kExitOk) return refused;
-  const auto accepted = server::archive::AcceptLosses(flags.archive());
-  if (!accepted.ok()) return Outcome::Of(accepted.status());
-  if (accepted->empty()) {
+  const auto notes = server::archive::AcceptLastLoss(flags.archive());
+  if (!notes.ok()) return Outcome::Of(notes.status());
+  if (notes->empty()) {
     return {kExitError, absl::StrCat("no loss in ", flags.archive(),
                                      " awaits your consent; if `keelctl doctor` still reports one after 30 s, name the "
                                      "--archive-dir of that member, and check that it can write there")};
   }
-  for (const server::archive::LossNote& note : *accepted) context.out << "accepted that " << LossText(note) << "\n";
+  for (const server::archive::LossNote& note : *notes)
+    context.out << (note.is_accepted ? "accepted: " : "still held: ") << LossText(note) << "\n";
   return Outcome::Ok();
 }
 
@@ -272,7 +273,7 @@ void AddArchiveCommands(CLI::App& app, Context& context, Outcome& outcome) {
                  context, outcome, [&context, flags] { return RunArchivePrune(context, *flags); });
   flags->AddDirTo(prune);
   prune->add_option("--retention", flags->retention, "how far back a restore must be possible")->required();
-  flags->AddDirTo(AddCommand(*archive, "accept-loss", "let the writes expire that a member has reported as lost",
+  flags->AddDirTo(AddCommand(*archive, "accept-loss", "let the writes of the last reported loss expire",
                              Formats::kIgnored, context, outcome,
                              [&context, flags] { return RunArchiveAcceptLoss(context, *flags); }));
 }

@@ -24,36 +24,43 @@ class PauseCheckTest : public ::testing::Test {
   // Makes a look as the audit does. Returns the revision of the finding that stands afterwards, or zero.
   int64_t Look(uint64_t confirmed_index = 1000) {
     PauseCheck check(record_, {.origin = {.directory_id = kOwn, .member_directories = {kOwn}}});
-    if (const auto note = check.MissingNote(catalog_); note.has_value()) catalog_.losses.push_back(*note);
+    for (const archive::LossNote& note : check.MissingNotes(catalog_)) catalog_.losses.push_back(note);
     check.Confirm(confirmed_index, {});
     check.Conclude(catalog_, &record_);
-    return record_.passed_over().revision();
+    return LastFinding(record_).value_or(joining::PassedOver()).revision();
   }
-  void Accept() {
-    for (archive::LossNote note : OpenLosses(catalog_.losses)) {
-      note.is_accepted = true;
-      catalog_.losses.push_back(note);
-    }
+  void AcceptLast() {
+    catalog_.losses.push_back(OpenLosses(catalog_.losses).back());
+    catalog_.losses.back().is_accepted = true;
   }
 
   joining::Record record_;
   archive::Catalog catalog_{.histories = {{}}};
 };
 
-TEST_F(PauseCheckTest, AnAcceptedLossUncoversAnEarlierOne) {
+TEST_F(PauseCheckTest, EachLossHasItsNoteBeforeAnyIsAccepted) {
   Pause(100, 10);
   Pause(200, 20);
   Archive(kOwn, 105, 15, 5);
   Archive(kOwn, 205, 25, 7);
-  for (const int64_t revision : {7, 5}) {
-    EXPECT_EQ(Look(), revision);
-    EXPECT_EQ(Look(), revision);
-    EXPECT_EQ(OpenLosses(catalog_.losses).size(), 1u);
-    Accept();
+  EXPECT_EQ(Look(), 7);
+  EXPECT_EQ(Look(), 7);
+  EXPECT_EQ(OpenLosses(catalog_.losses).size(), 2u);
+  AcceptLast();
+  EXPECT_EQ(Look(), 5);
+  AcceptLast();
+  EXPECT_EQ(Look(), 0);
+}
+
+TEST_F(PauseCheckTest, LaterWritesOfAnAcceptedLossNeedTheirOwnConsent) {
+  Pause(100, 10);
+  for (const int more : {0, 1}) {
+    Archive(kOwn, 105 + more, 15 + more, 5 + more);
+    EXPECT_EQ(Look(), 5 + more);
+    Look();
+    AcceptLast();
     EXPECT_EQ(Look(), 0);
   }
-  EXPECT_EQ(Look(), 0);
-  EXPECT_TRUE(record_.pauses().empty());
 }
 
 TEST_F(PauseCheckTest, APauseOutlastsACleanLook) {

@@ -12,6 +12,7 @@ class PauseTest : public ::testing::Test {
   static constexpr uint64_t kFellow = 2;
   static constexpr uint64_t kStranger = 3;
   static constexpr uint64_t kReplacedIndex = 9;  // The term of the cluster's entry has begun at second 190.
+  static constexpr uint64_t kMissingIndex = 30;  // A read after the listing has not reached it.
 
   static ArchiveFile File(uint64_t directory, int second, Position position, std::vector<uint64_t> members,
                           int uptime = 0) {
@@ -24,7 +25,8 @@ class PauseTest : public ::testing::Test {
   int64_t Lost(std::vector<ArchiveFile> files) const {
     const Origin own{.directory_id = kOwn, .member_directories = {kOwn, kFellow}};
     const auto lacks = [](const FileHeader& file, absl::Time committed_by) {
-      return file.last.position.index == kReplacedIndex && committed_by < absl::FromUnixSeconds(190);
+      const uint64_t index = file.last.position.index;
+      return index == kMissingIndex || (index == kReplacedIndex && committed_by < absl::FromUnixSeconds(190));
     };
     return FindLostWrites({.histories = {{.files = std::move(files)}}, .losses = notes_}, own, pause_, lacks)
         .value_or(Moment())
@@ -45,7 +47,7 @@ TEST_F(PauseTest, AnyFileOfTheDirectoryFromThePauseMustPrecedeTheRead) {
 
 TEST_F(PauseTest, AnAcceptedLossCoversOnlyItsOwnClusterAndTime) {
   const auto lost_after = [this](uint64_t cluster_id, int since, int archived_by, bool is_accepted) {
-    notes_ = {{cluster_id, absl::FromUnixSeconds(since), absl::FromUnixSeconds(archived_by), 1, is_accepted}};
+    notes_ = {{cluster_id, absl::FromUnixSeconds(since), absl::FromUnixSeconds(archived_by), 4, is_accepted}};
     return Lost({File(kOwn, 150, {13, 2, 4}, {kOwn})});
   };
   EXPECT_EQ(lost_after(0, 140, 160, true), 0);
@@ -55,14 +57,24 @@ TEST_F(PauseTest, AnAcceptedLossCoversOnlyItsOwnClusterAndTime) {
   EXPECT_EQ(lost_after(0, 140, 149, true), 4);
 }
 
-TEST_F(PauseTest, AFellowsFileCountsOnlyAfterARecovery) {
+TEST_F(PauseTest, TheConsentHoldsForWhatTheOtherSideWritesAfterThePause) {
+  const auto lost = [this] { return Lost({File(kStranger, 150, {1, 1, 1}, {}), File(kStranger, 300, {3, 1, 9}, {})}); };
+  notes_ = {{0, absl::FromUnixSeconds(100), absl::FromUnixSeconds(250), 2, true}};
+  EXPECT_EQ(lost(), 0);
+  notes_ = {{0, absl::FromUnixSeconds(50), absl::FromUnixSeconds(90), 2, true}};
+  EXPECT_EQ(lost(), 9);
+}
+
+TEST_F(PauseTest, AFellowsFileCountsAfterARecoveryOrIfTheLogLacksItWhateverItsTime) {
+  EXPECT_EQ(Lost({File(kFellow, 150, {kMissingIndex, 3, 9}, {kOwn, kFellow})}), 9);
+  EXPECT_EQ(Lost({File(kFellow, 110, {kReplacedIndex, 3, 9}, {kOwn, kFellow})}), 0);
   EXPECT_EQ(Lost({File(kFellow, 150, {20, 3, 9}, {kOwn, kFellow})}), 0);
   EXPECT_EQ(Lost({File(kFellow, 300, {20, 3, 9'000'000}, {kFellow})}), 9'000'000);
   EXPECT_EQ(Lost({File(kFellow, 50, {20, 3, 9'000'000}, {kFellow})}), 0);
 }
 
 TEST_F(PauseTest, AMemberThatOnlyACopyHasAddedCounts) {
-  EXPECT_EQ(Lost({File(kStranger, 120, {20, 3, 9}, {kOwn, kStranger})}), 9);
+  EXPECT_EQ(Lost({File(kStranger, 120, {kMissingIndex, 3, 9}, {kOwn, kStranger})}), 9);
   EXPECT_EQ(Lost({File(kStranger, 120, {10, 2, 4}, {kOwn, kStranger})}), 0);
 }
 
@@ -74,13 +86,12 @@ TEST_F(PauseTest, AnEntryBeforeTheReadCountsIfTheLogHasAnotherOne) {
 
 TEST_F(PauseTest, AJoinerAllowsForTheClockOfAFormerMemberAndChecksNoOtherCluster) {
   pause_.ends_by_joining = true;
-  for (const Position& end : {Position{kReplacedIndex, 3, 5}, Position{20, 3, 5}}) {
-    EXPECT_EQ(Lost({File(kStranger, 150, end, {kStranger})}), 0);
-    ArchiveFile former = File(kStranger, 120, end, {kStranger});
-    EXPECT_EQ(Lost({former}), 5);
-    former.name.cluster_id = 1;
-    EXPECT_EQ(Lost({former}), 0);
-  }
+  EXPECT_EQ(Lost({File(kStranger, 150, {kReplacedIndex, 3, 5}, {kStranger})}), 0);
+  EXPECT_EQ(Lost({File(kStranger, 250, {kMissingIndex, 3, 5}, {kStranger})}), 5);
+  ArchiveFile former = File(kStranger, 120, {kReplacedIndex, 3, 5}, {kStranger});
+  EXPECT_EQ(Lost({former}), 5);
+  former.name.cluster_id = 1;
+  EXPECT_EQ(Lost({former}), 0);
 }
 
 TEST_F(PauseTest, AnotherClusterCountsIfItHasBegunInThePauseAndHasData) {
