@@ -97,6 +97,8 @@ void PauseCheck::Confirm(uint64_t index, const joining::Ancestry& ancestry) {
 std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Catalog& catalog,
                                                               const archive::Pause& pause) const {
   const auto lacks = [this](const archive::FileHeader& file, absl::Time committed_by) {
+    // A recovery has given up what lies before its skip, also if the writer's clock puts that into a later pause.
+    if (!member_.rollback.is_unasked() && file.last.position.revision < member_.rollback.revision()) return false;
     const raft::EntryId end{raft::Term(file.last.position.term), raft::Index(file.last.position.index)};
     return end.index.value() > confirmed_index_ || RulesOut(member_.ancestry, end, file.leader_process, committed_by);
   };

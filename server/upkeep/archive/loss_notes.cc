@@ -44,7 +44,8 @@ std::vector<LossNote> OpenLosses(const std::vector<LossNote>& notes) {
   std::erase_if(open, [&notes](const LossNote& note) { return note.is_accepted || IsAccepted(notes, note); });
   const auto loss = [](const LossNote& note) { return std::tuple(note.archived_by, note.cluster_id, note.revision); };
   std::ranges::sort(open, {}, [&loss](const LossNote& note) { return std::pair(loss(note), note.since); });
-  open.erase(std::ranges::unique(open, {}, loss).begin(), open.end());
+  const auto is_same = [&loss](const LossNote& a, const LossNote& b) { return loss(a) == loss(b); };
+  open.erase(std::unique(open.begin(), open.end(), is_same), open.end());
   return open;
 }
 

@@ -10,7 +10,14 @@ import shutil
 
 from harness import KEELCTL, Server, b64, eventually, must, remove_note, write
 from members import listed, lose
-from outage_test import QUICK, OutageCase, kill, prune_with_consent, set_aside, spoil_log
+from outage_test import (
+    QUICK,
+    OutageCase,
+    kill,
+    prune_with_consent,
+    set_aside,
+    spoil_log,
+)
 from with_log_test import restore
 
 

@@ -23,7 +23,7 @@ class PauseCheckTest : public ::testing::Test {
   }
   // Makes a look as the audit does. Returns the revision of the finding that stands afterwards, or zero.
   int64_t Look(uint64_t confirmed_index = 1000) {
-    PauseCheck check(record_, {.origin = {.directory_id = kOwn, .member_directories = {kOwn}}});
+    PauseCheck check(record_, {.origin = {.directory_id = kOwn, .member_directories = {kOwn}}, .rollback = rollback_});
     for (const archive::LossNote& note : check.MissingNotes(catalog_)) catalog_.losses.push_back(note);
     check.Confirm(confirmed_index, {});
     check.Conclude(catalog_, &record_);
@@ -35,6 +35,7 @@ class PauseCheckTest : public ::testing::Test {
   }
 
   joining::Record record_;
+  joining::Rollback rollback_;
   archive::Catalog catalog_{.histories = {{}}};
 };
 
@@ -77,6 +78,15 @@ TEST_F(PauseCheckTest, AFindingOutlastsItsFilesAndGetsItsNoteAgain) {
   catalog_ = {};
   EXPECT_EQ(Look(), 5);
   EXPECT_TRUE(HasOpenLoss(catalog_.losses, 0));
+}
+
+TEST_F(PauseCheckTest, AFastClockOfAMemberThatARecoveryHasGivenUpRaisesNoAlarm) {
+  Pause(100, 10);
+  Archive(kFormer, 105, 15, 5);
+  rollback_.set_revision(2'000'000);
+  EXPECT_EQ(Look(14), 0);
+  rollback_.set_is_unasked(true);
+  EXPECT_EQ(Look(14), 5);
 }
 
 TEST_F(PauseCheckTest, ALaterReadDecidesAboutAFormerMembersFileWhateverItsClockSays) {
