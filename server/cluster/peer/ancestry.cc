@@ -128,11 +128,13 @@ absl::Time FirstElectionAfter(const Ancestry& ancestry, absl::Time time) {
   return first;
 }
 
-absl::Time FirstElectionFrom(const Ancestry& ancestry, uint64_t index) {
+absl::Time LastElectionBefore(const Ancestry& ancestry, absl::Time time) {
+  absl::Time last = absl::InfinitePast();
   for (const Ancestry::Term& term : ancestry.terms()) {
-    if (term.last_index() >= index && term.began_at() != 0) return absl::FromUnixMicros(term.began_at());
+    const absl::Time began = absl::FromUnixMicros(term.began_at());
+    if (term.began_at() != 0 && began < time) last = std::max(last, began);
   }
-  return absl::InfiniteFuture();
+  return last;
 }
 
 bool IsTooOldToCompare(const Ancestry& earlier, const Ancestry& later) {

@@ -42,10 +42,10 @@ std::optional<uint64_t> FindFork(const joining::Ancestry& a, const joining::Ance
 // fork may use the same term. The processes then tell them apart, and only the times if one is unknown, which is zero.
 bool RulesOut(const joining::Ancestry& ancestry, raft::EntryId entry, uint64_t leader_process, absl::Time committed_by);
 
-// These return when the first term after `time`, or the first one that reaches the entry `index`, has begun. They pass
-// over terms without a time, and return the infinite future if none is left.
+// These return when the nearest term after or before `time` has begun. They pass over terms without a time, and return
+// an infinite one if none is left.
 absl::Time FirstElectionAfter(const joining::Ancestry& ancestry, absl::Time time);
-absl::Time FirstElectionFrom(const joining::Ancestry& ancestry, uint64_t index);
+absl::Time LastElectionBefore(const joining::Ancestry& ancestry, absl::Time time);
 
 // Returns true if `later` has dropped all the terms that `earlier` knows, so that a fork would not show.
 bool IsTooOldToCompare(const joining::Ancestry& earlier, const joining::Ancestry& later);

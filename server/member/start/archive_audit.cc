@@ -84,7 +84,7 @@ absl::Duration ArchiveAudit::Step() {
   const absl::Status saved = data_.join_file->Update([&](joining::Record& record) {
     FollowClock(now, &record);
     if (has_paused) BeginPause(served_at_, data_.store->applied().index, &record);
-    ForgetPausesBefore(rollback, &record);
+    if (rollback.index() != 0) ForgetPauseOf(rollback, data_.ancestry->Get(), &record);
   });
   if (saved.ok() && member_->node->leader() != raft::kNobody) served_at_ = now;
 

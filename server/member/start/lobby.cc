@@ -291,8 +291,13 @@ class Lobby {
 
   // The pause only helps after an accident, so a full disk must not stop the start here.
   void NotePause(const Decision& decision, const Fellows& fellows) {
-    if (decision.step == kRecover || decision.accepts_loss || decision.drops_fork)
-      return data_.join_file().Update([](joining::Record& record) { record.clear_pauses(); }).IgnoreError();
+    if (decision.step == kRecover || decision.accepts_loss || decision.drops_fork) {
+      const auto forget = [&decision](joining::Record& record) {
+        if (IsPaused(record)) record.mutable_pauses()->RemoveLast();
+        if (decision.drops_fork) record.clear_pauses();  // The earlier ones are of the side that is given up.
+      };
+      return data_.join_file().Update(forget).IgnoreError();
+    }
     // The flag may only have been forgotten. The pause then lasts until a start has it again.
     if (config_.archive_dir.empty() && !data_.join_file().record().has_archive_dir()) return;
     const archive::Progress progress = ReadArchiveProgress(config_);

@@ -9,6 +9,14 @@ namespace {
 
 constexpr int kPausesMax = 256;
 
+// Returns the last entry from before the outage that the rollback has ended, or zero if the ancestry does not reach it.
+uint64_t KeptIndex(const joining::Rollback& rollback, const joining::Ancestry& ancestry) {
+  for (const joining::Ancestry::Term& term : ancestry.terms()) {
+    if (term.first_index() <= rollback.index() && rollback.index() <= term.last_index()) return term.first_index() - 1;
+  }
+  return 0;
+}
+
 }  // namespace
 
 bool IsPaused(const joining::Record& record) {
@@ -53,21 +61,22 @@ std::optional<joining::PassedOver> LastFinding(const joining::Record& record) {
   return last != record.pauses().rend() ? std::optional(last->passed_over()) : std::nullopt;
 }
 
-void ForgetPausesBefore(const joining::Rollback& rollback, joining::Record* record) {
+void ForgetPauseOf(const joining::Rollback& rollback, const joining::Ancestry& ancestry, joining::Record* record) {
   if (rollback.is_unasked()) return;
   auto& pauses = *record->mutable_pauses();
-  const auto is_before = [&rollback](const joining::Pause& pause) { return pause.held_index() < rollback.index(); };
-  pauses.erase(std::remove_if(pauses.begin(), pauses.end(), is_before), pauses.end());
+  const auto is_outage = [&rollback, kept = KeptIndex(rollback, ancestry)](const joining::Pause& pause) {
+    return pause.held_index() < rollback.index() && (pause.until() == 0 || pause.index() > kept);
+  };
+  pauses.erase(std::remove_if(pauses.begin(), pauses.end(), is_outage), pauses.end());
 }
 
 PauseCheck::PauseCheck(const joining::Record& record, Member member) : member_(std::move(member)) {
-  const uint64_t consent_index = member_.rollback.is_unasked() ? 0 : member_.rollback.index();
   for (const joining::Pause& pause : record.pauses()) {
     member_.ancestry = MergeAncestries(pause.ancestry(), member_.ancestry);
     if (pause.has_passed_over()) standing_.push_back(NoteOf(pause.passed_over()));
     absl::Time from = absl::FromUnixMicros(pause.from());
     if (pause.ends_by_joining()) {
-      const absl::Time known_from = FirstElectionFrom(member_.ancestry, consent_index);
+      const absl::Time known_from = FirstElectionAfter(member_.ancestry, absl::UnixEpoch());
       from = pause.from() != 0 ? std::min(from, known_from) : known_from;
     }
     pauses_.push_back({from, absl::FromUnixMicros(pause.until()),
@@ -97,10 +106,13 @@ void PauseCheck::Confirm(uint64_t index, const joining::Ancestry& ancestry) {
 std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Catalog& catalog,
                                                               const archive::Pause& pause) const {
   const auto lacks = [this](const archive::FileHeader& file, absl::Time committed_by) {
-    // A recovery has given up what lies before its skip, also if the writer's clock puts that into a later pause.
-    if (!member_.rollback.is_unasked() && file.last.position.revision < member_.rollback.revision()) return false;
     const raft::EntryId end{raft::Term(file.last.position.term), raft::Index(file.last.position.index)};
-    return end.index.value() > confirmed_index_ || RulesOut(member_.ancestry, end, file.leader_process, committed_by);
+    if (member_.rollback.is_unasked() || file.last.position.revision >= member_.rollback.revision())
+      return end.index.value() > confirmed_index_ || RulesOut(member_.ancestry, end, file.leader_process, committed_by);
+    // A recovery has given up what follows its log, but not what that log had lost before.
+    joining::Ancestry kept = member_.ancestry;
+    CutAncestry(KeptIndex(member_.rollback, kept), &kept);
+    return RulesOut(kept, end, file.leader_process, committed_by);
   };
   // Clusters with other static flags may share the place, as they may at a founding whose archive can be read.
   std::optional<archive::Catalog> own;
@@ -108,14 +120,19 @@ std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Cat
     std::erase_if(own.emplace(catalog).histories,
                   [this](const archive::History& history) { return history.cluster_id != cluster_id(); });
   }
-  const std::optional<archive::Moment> lost =
-      FindLostWrites(own.has_value() ? *own : catalog, member_.origin, pause, lacks);
+  const archive::Catalog& files = own.has_value() ? *own : catalog;
+  std::optional<archive::Moment> lost = FindLostWrites(files, member_.origin, pause, lacks);
   if (!lost.has_value()) return std::nullopt;
+  // An election of this cluster separates two losses within one pause. The earlier one comes next.
+  archive::Pause last_part = pause;
+  last_part.from = std::max(pause.from, LastElectionBefore(member_.ancestry, std::min(lost->time, pause.until)));
+  const std::optional<archive::Moment> last = FindLostWrites(files, member_.origin, last_part, lacks);
+  if (last.has_value()) lost = last;
   // Other members may have archived further writes of that side, and may have served before this one.
   const absl::Time resumed = std::min(pause.until, FirstElectionAfter(member_.ancestry, lost->time));
   joining::PassedOver passed;
   passed.set_revision(lost->position.revision);
-  passed.set_since(absl::ToUnixMicros(std::min(pause.from, lost->time)));
+  passed.set_since(absl::ToUnixMicros(last.has_value() ? last_part.from : pause.from));
   passed.set_archived_by(absl::ToUnixMicros(std::max(lost->time, resumed)));
   return passed;
 }
@@ -137,8 +154,8 @@ bool PauseCheck::Conclude(const archive::Catalog& catalog, joining::Record* reco
     if (!found.has_value() || (found->archived_by() > pause->until() && found->revision() == later_revision)) continue;
     later_revision = found->revision();
     // Files of the pause may arrive late. Those of a side that goes on writing would never end.
-    const bool has_grown =
-        found->revision() > pause->passed_over().revision() && found->archived_by() <= pause->until();
+    const auto reach = [](const joining::PassedOver& each) { return std::pair(each.archived_by(), each.revision()); };
+    const bool has_grown = reach(*found) > reach(pause->passed_over()) && found->archived_by() <= pause->until();
     if (pause->has_passed_over() && !has_grown) continue;
     *pause->mutable_passed_over() = *found;
     has_news = true;

@@ -23,8 +23,8 @@ void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record);
 void EndPause(absl::Time until, const archive::Position& resumed, joining::Record* record);
 // Returns the finding of the last pause that has one, or nullopt.
 std::optional<joining::PassedOver> LastFinding(const joining::Record& record);
-// A recovery or an accepted loss on any member has the operator's consent.
-void ForgetPausesBefore(const joining::Rollback& rollback, joining::Record* record);
+// A recovery or an accepted loss on any member is the operator's consent for that outage, but for no earlier pause.
+void ForgetPauseOf(const joining::Rollback& rollback, const joining::Ancestry& ancestry, joining::Record* record);
 
 // One comparison of a member's pauses with its archive.
 class PauseCheck {

@@ -170,6 +170,22 @@ bool MayLeaveBehind(const FileHeader& piece, const FileHeader& other) {
   return end.term < last.term && std::ranges::count(piece.origin.member_directories, other.origin.directory_id) == 0;
 }
 
+// A recovery skips revisions before it serves. So the `kept` side has had none if it has a whole piece without a skip
+// from after the fork. A later term or writes show that, and both must if that side has skipped since.
+bool HasGoneOnUnasked(const FileList& kept, const FileList& left) {
+  const uint64_t fork_term = std::ranges::min(left, {}, FirstIndex)->header.first.position.term;
+  const int64_t skipped = EndRevision(std::ranges::max(left, {}, EndRevision)) + kSkippedRevisionsMin;
+  const absl::Time forked = EndTime(std::ranges::min(left, {}, EndTime));
+  const bool has_skipped = std::ranges::any_of(kept, [skipped](auto* file) { return EndRevision(file) >= skipped; });
+  return std::ranges::any_of(kept, [&](const ArchiveFile* file) {
+    const Position& first = file->header.first.position;
+    if (file->is_base() || EndRevision(file) >= skipped || EndTime(file) <= forked) return false;
+    const bool is_later = first.term > fork_term;
+    const bool has_writes = EndRevision(file) > first.revision;
+    return has_skipped ? is_later && has_writes : is_later || (has_writes && first.term == EndTerm(file));
+  });
+}
+
 }  // namespace
 
 uint64_t BranchIdOf(const ArchiveFile& file) { return file.name.directory_id ^ file.name.checksum; }
@@ -199,20 +215,15 @@ std::vector<LossNote> FindUnaskedLosses(const History& history) {
   SeparateBranches(&catalog);
   if (catalog.histories.back().is_contested()) return {};
   const FileList kept = UsableFilesOf(catalog.histories.back());
-  absl::Time last_skip = absl::InfinitePast();
-  for (size_t i = 1; i < kept.size(); ++i) {
-    if (SkipsRevisions(kept[i - 1], kept[i])) last_skip = std::max(last_skip, EndTime(kept[i]));
-  }
   std::set<uint64_t> listed;
   std::vector<LossNote> losses;
   for (auto branch = catalog.histories.rbegin(); branch != catalog.histories.rend(); ++branch) {
     FileList own = UsableFilesOf(*branch);
     std::erase_if(own, [&listed](const ArchiveFile* file) { return !listed.insert(BranchIdOf(*file)).second; });
-    if (!branch->is_abandoned || own.empty()) continue;
-    // A side that was given up may have served beyond the recovery, so its beginning counts.
+    if (!branch->is_abandoned || own.empty() || !HasGoneOnUnasked(kept, own)) continue;
     const auto [first, last] = std::ranges::minmax(own, {}, EndTime);
-    if (const absl::Time since = first->header.first.time; since >= last_skip)
-      losses.push_back({history.cluster_id, std::min(since, EndTime(last)), EndTime(last), HighestRevisionOf(*branch)});
+    losses.push_back(
+        {history.cluster_id, EndTime(first) - absl::Microseconds(1), EndTime(last), HighestRevisionOf(*branch)});
   }
   return losses;
 }

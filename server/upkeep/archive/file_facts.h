@@ -3,7 +3,6 @@
 // What a file's header says about the branch that it belongs to (branches.h). The files must be usable.
 
 #include <algorithm>
-#include <cstdlib>
 #include <set>
 #include <vector>
 #include "server/upkeep/archive/catalog.h"
@@ -37,12 +36,6 @@ inline bool MayPrecede(const Position& a, const Position& b) { return a.term <= 
 inline bool HasSkip(const ArchiveFile* file) {
   const auto entries = static_cast<int64_t>(EndIndex(file) - FirstIndex(file));
   return EndRevision(file) - file->header.first.position.revision - entries >= kSkippedRevisionsMin;
-}
-
-// The files are neighbours by their last index.
-inline bool SkipsRevisions(const ArchiveFile* file, const ArchiveFile* next) {
-  const auto entries = static_cast<int64_t>(EndIndex(next) - EndIndex(file));
-  return std::abs(EndRevision(next) - EndRevision(file)) - entries >= kSkippedRevisionsMin;
 }
 
 inline bool KnowsDirectory(const ArchiveFile* file, uint64_t directory_id) {

@@ -24,7 +24,7 @@ std::optional<LossNote> LossNote::Parse(std::string_view name) {
   note.since = absl::FromUnixMicros(since);
   note.archived_by = absl::FromUnixMicros(archived_by);
   note.is_accepted = parts[5] == "accepted";
-  return note.ToString() == name ? std::optional(note) : std::nullopt;
+  return note.ToString() == name && since < archived_by ? std::optional(note) : std::nullopt;
 }
 
 std::string LossNote::ToString() const {
@@ -34,7 +34,7 @@ std::string LossNote::ToString() const {
 
 bool IsAccepted(const std::vector<LossNote>& notes, const LossNote& loss) {
   return std::ranges::any_of(notes, [&loss](const LossNote& note) {
-    return note.is_accepted && note.cluster_id == loss.cluster_id && note.since <= loss.archived_by &&
+    return note.is_accepted && note.cluster_id == loss.cluster_id && note.since < loss.archived_by &&
            loss.archived_by <= note.archived_by && loss.revision <= note.revision;
   });
 }
@@ -72,8 +72,7 @@ absl::StatusOr<std::vector<LossNote>> AcceptLastLoss(const Location& dir) {
   }
   std::vector<LossNote> open = OpenLosses(notes);
   for (LossNote& note : open) {
-    const LossNote& last = open.back();
-    note.is_accepted = &note == &last || (note.cluster_id == last.cluster_id && note.archived_by > last.since);
+    note.is_accepted = note.cluster_id == open.back().cluster_id && note.archived_by > open.back().since;
     if (note.is_accepted) KEEL_RETURN_IF_ERROR(WriteLossNote(dir, note));
   }
   return open;

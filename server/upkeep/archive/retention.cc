@@ -61,7 +61,11 @@ bool IsReadable(const Location& dir, const FileName& name) {
 // has been copied.
 bool MayHaveBranches(const History& history) {
   const FileList read = UsableFilesOf(history);
-  if (std::ranges::adjacent_find(read, SkipsRevisions) != read.end()) return true;
+  const auto skips = [](const ArchiveFile* file, const ArchiveFile* next) {
+    const auto entries = static_cast<int64_t>(EndIndex(next) - EndIndex(file));
+    return std::abs(EndRevision(next) - EndRevision(file)) - entries >= kSkippedRevisionsMin;
+  };
+  if (std::ranges::adjacent_find(read, skips) != read.end()) return true;
   std::map<uint64_t, absl::Time> reached;
   for (const ArchiveFile* const file : read) {
     if (EndTime(file) < std::exchange(reached[file->name.directory_id], EndTime(file))) return true;
@@ -171,7 +175,6 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
 // No member may have looked at these files yet, and none does with --archive-command.
 absl::Status NoteUnaskedLosses(const Location& dir, Catalog* catalog) {
   for (const History& history : catalog->histories) {
-    if (!MayHaveBranches(history)) continue;
     for (const LossNote& loss : FindUnaskedLosses(history)) {
       if (IsAccepted(catalog->losses, loss)) continue;
       KEEL_RETURN_IF_ERROR(WriteLossNote(dir, loss));

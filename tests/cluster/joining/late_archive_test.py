@@ -177,17 +177,26 @@ class LateArchiveTest(ArchiveCase):
         self.wait(lambda: self.put(c, "new") or "removed expired files" in c.log())
         self.assertNotIn("writes that this cluster lacks", c.log())
 
-    def test_the_note_of_a_loss_outlasts_a_recovery(self):
+    def test_a_later_recovery_hides_no_loss_and_a_note_outlasts_its_member(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
-        self.roll_back([a], take_archive_down)
-        bring_archive_back(a)
-        self.wait(lambda: a.metric(HELD))
-        kept = set(glob.glob("archive/*"))
+        self.roll_back([a], unmount_archive)
+        self.archive(a, "new", 3)
         a.stop()
         a.set(*BRIEF, "--force-new-cluster")
-        self.advice("no file expires in the archive of .*\n.*accept-loss", *self.launch(a))
+        self.archive(*self.launch(a), "recovered")
+        lost = {name for name in os.listdir("away") if not name.startswith(".")}
+        bring_archive_back(a)
+        self.finds(ANY_REVISION, a)
         self.wait(lambda: self.put(a, "new") or len(glob.glob("archive/*.base")) > 6)
-        self.assertLessEqual(kept, set(glob.glob("archive/*")))
+        self.assertLessEqual(lost, set(os.listdir("archive")))
+
+        self.wait(lambda: a.metric(HELD))
+        a.do("snapshot", "save", "backup")
+        lose(a)
+        remove_note(a.name + ".copy")
+        a.set(f"--data-dir={a.name}", "--force-new-cluster=false")
+        must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(a))
+        self.advice("no file expires in the archive of .*\n.*accept-loss", *self.launch(a))
         self.accept_loss(a)
 
     def test_a_start_without_the_flag_is_no_consent_to_remove_the_writes(self):
@@ -428,6 +437,25 @@ class PartlyArchivingTest(ArchiveCase):
         a.stop()
         a.set(*FLAGS)
         self.finds(reached, *self.launch(a))
+
+    def test_prune_notes_the_branch_of_a_lost_member_but_not_one_that_a_recovery_has_given_up(self):
+        command = f"--archive-command=cp %p {os.getcwd()}/archive/%f", FLAGS[1]
+        for is_recovery in False, True:
+            shutil.rmtree("archive", ignore_errors=True)
+            os.mkdir("archive")
+            a, b, c = members = self.static(3)
+            c.set(*command)
+            self.archive(self.launch(*members)[2], "early")
+            self.assertTrue(self.has(a, "early") and self.has(b, "early"))
+            kill(a) if is_recovery else copy(a, b)
+            reached = self.archive(c, "kept", 30)
+            kill(*members)
+            a.set(*command, f"--force-new-cluster={str(is_recovery).lower()}")
+            self.launch(a) if is_recovery else self.launch(*without_notes(a, b))
+            self.archive(a, "new", 2)
+            refusal = run(KEELCTL, "archive", "prune", "archive", "--retention=1h").text
+            self.assertEqual(f"lacks writes at revision {reached}," in refusal, not is_recovery, refusal)
+            kill(a, b)
 
     def test_members_that_have_served_beside_a_rehearsal_do_not_wait_for_it(self):
         a, b, c = members = self.three_with_one_archive()

@@ -25,9 +25,16 @@ class PauseCheckTest : public ::testing::Test {
   int64_t Look(uint64_t confirmed_index = 1000) {
     PauseCheck check(record_, {.origin = {.directory_id = kOwn, .member_directories = {kOwn}}, .rollback = rollback_});
     for (const archive::LossNote& note : check.MissingNotes(catalog_)) catalog_.losses.push_back(note);
-    check.Confirm(confirmed_index, {});
+    check.Confirm(confirmed_index, ancestry_);
     check.Conclude(catalog_, &record_);
     return LastFinding(record_).value_or(joining::PassedOver()).revision();
+  }
+  void Elect(int second, uint64_t first_index, uint64_t last_index) {
+    joining::Ancestry::Term& term = *ancestry_.add_terms();
+    term.set_term(ancestry_.terms_size());
+    term.set_first_index(first_index);
+    term.set_last_index(last_index);
+    term.set_began_at(absl::ToUnixMicros(absl::FromUnixSeconds(second)));
   }
   void AcceptLast() {
     catalog_.losses.push_back(OpenLosses(catalog_.losses).back());
@@ -36,6 +43,7 @@ class PauseCheckTest : public ::testing::Test {
 
   joining::Record record_;
   joining::Rollback rollback_;
+  joining::Ancestry ancestry_;
   archive::Catalog catalog_{.histories = {{}}};
 };
 
@@ -51,6 +59,34 @@ TEST_F(PauseCheckTest, EachLossHasItsNoteBeforeAnyIsAccepted) {
   EXPECT_EQ(Look(), 5);
   AcceptLast();
   EXPECT_EQ(Look(), 0);
+}
+
+TEST_F(PauseCheckTest, AnElectionSeparatesTwoLossesWithinOnePause) {
+  Elect(1, 1, 10);
+  Elect(104, 11, 11);
+  Pause(100, 10);
+  Archive(kOwn, 103, 15, 5);
+  Archive(kOwn, 106, 25, 7);
+  for (const int64_t revision : {7, 5}) {
+    EXPECT_EQ(Look(), revision);
+    Look();
+    AcceptLast();
+  }
+  EXPECT_EQ(Look(), 0);
+}
+
+TEST_F(PauseCheckTest, ARecoveryIsTheConsentForItsOwnOutageAlone) {
+  Elect(1, 1, 10);
+  Elect(109, 11, 20);
+  Elect(209, 21, 30);
+  Pause(100, 10);
+  Pause(200, 20);
+  Archive(kFormer, 105, 15, 5);
+  rollback_.set_index(23);
+  rollback_.set_revision(2'000'000);
+  ForgetPauseOf(rollback_, ancestry_, &record_);
+  EXPECT_EQ(record_.pauses_size(), 1);
+  EXPECT_EQ(Look(), 5);
 }
 
 TEST_F(PauseCheckTest, LaterWritesOfAnAcceptedLossNeedTheirOwnConsent) {
