@@ -11,8 +11,11 @@ constexpr int kPausesMax = 256;
 
 // Returns the last entry from before the outage that the rollback has ended, or zero if the ancestry does not reach it.
 uint64_t KeptIndex(const joining::Rollback& rollback, const joining::Ancestry& ancestry) {
+  uint64_t forced_index = UINT64_MAX;  // A recovery removes the other members in a term without a leader.
   for (const joining::Ancestry::Term& term : ancestry.terms()) {
-    if (term.first_index() <= rollback.index() && rollback.index() <= term.last_index()) return term.first_index() - 1;
+    if (term.first_index() <= rollback.index() && rollback.index() <= term.last_index())
+      return std::min(forced_index, term.first_index()) - 1;
+    forced_index = term.began_at() == 0 ? term.first_index() : UINT64_MAX;
   }
   return 0;
 }

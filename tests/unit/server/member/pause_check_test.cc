@@ -117,6 +117,10 @@ TEST_F(PauseCheckTest, AFindingOutlastsItsFilesAndGetsItsNoteAgain) {
 }
 
 TEST_F(PauseCheckTest, AFastClockOfAMemberThatARecoveryHasGivenUpRaisesNoAlarm) {
+  Elect(1, 1, 5);
+  Elect(0, 6, 7);  // The recovery has written these entries without an election.
+  Elect(90, 8, 14);
+  rollback_.set_index(9);
   Pause(100, 10);
   Archive(kFormer, 105, 15, 5);
   rollback_.set_revision(2'000'000);
