@@ -291,18 +291,21 @@ class Lobby {
 
   // The pause only helps after an accident, so a full disk must not stop the start here.
   void NotePause(const Decision& decision, const Fellows& fellows) {
-    if (decision.step == kRecover || decision.accepts_loss || decision.drops_fork) {
+    const bool has_consent = decision.step == kRecover || decision.accepts_loss || decision.drops_fork;
+    if (has_consent) {
       const auto forget = [&decision](joining::Record& record) {
-        if (IsPaused(record)) record.mutable_pauses()->RemoveLast();
+        if (IsPaused(record) && !record.pauses().rbegin()->ends_by_joining()) record.mutable_pauses()->RemoveLast();
         if (decision.drops_fork) record.clear_pauses();  // The earlier ones are of the side that is given up.
       };
-      return data_.join_file().Update(forget).IgnoreError();
+      data_.join_file().Update(forget).IgnoreError();
     }
     // The flag may only have been forgotten. The pause then lasts until a start has it again.
     if (config_.archive_dir.empty() && !data_.join_file().record().has_archive_dir()) return;
     const archive::Progress progress = ReadArchiveProgress(config_);
     const absl::Time from = LastRunEnd(progress, data_.join_file().record());
     const bool begins_to_archive = !progress.sealed.has_value();
+    // A member that begins to archive checks the time before the outage too, which the consent does not cover.
+    if (has_consent && (!begins_to_archive || decision.drops_fork)) return;
     // A side that has served all the while has lost nothing in the pause.
     if (from == absl::UnixEpoch() || (TenureOf(fellows).since <= absl::ToUnixMicros(from) && !begins_to_archive))
       return;

@@ -68,6 +68,7 @@ void ForgetPauseOf(const joining::Rollback& rollback, const joining::Ancestry& a
   if (rollback.is_unasked()) return;
   auto& pauses = *record->mutable_pauses();
   const auto is_outage = [&rollback, kept = KeptIndex(rollback, ancestry)](const joining::Pause& pause) {
+    if (pause.ends_by_joining()) return false;  // It reaches back to the founding.
     return pause.held_index() < rollback.index() && (pause.until() == 0 || pause.index() > kept);
   };
   pauses.erase(std::remove_if(pauses.begin(), pauses.end(), is_outage), pauses.end());

@@ -438,6 +438,13 @@ class PartlyArchivingTest(ArchiveCase):
         a.set(*FLAGS)
         self.finds(reached, *self.launch(a))
 
+    def test_a_member_that_begins_to_archive_in_a_recovery_finds_an_earlier_loss(self):
+        a, b, _ = members = self.static(3)
+        reached = self.lose_archivist(*members)
+        kill(a, b)
+        a.set(*FLAGS, "--force-new-cluster")
+        self.finds(reached, *self.launch(a))
+
     def test_prune_notes_the_branch_of_a_lost_member_but_not_one_that_a_recovery_has_given_up(self):
         command = f"--archive-command=cp %p {os.getcwd()}/archive/%f", FLAGS[1]
         for is_recovery in False, True:
