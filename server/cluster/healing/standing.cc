@@ -407,7 +407,7 @@ const Standing* Fellows::ProofOfGoingBack() const {
   if (Newest(&Standing::has_leader) != nullptr && Newest(&Standing::leads) == nullptr) return nullptr;
   const bool serves = Newest(&Standing::has_leader) != nullptr;
   return Newest([this, best, serves, held = LastValidIndex(*best)](const Standing& member) {
-    if (!member.is_set_back() || (serves && HaveGoneBackOnPurpose(member))) return false;
+    if (!member.is_set_back() || HaveGoneBackOnPurpose(member)) return false;
     if (&member == best) return member.forgotten_index() > 0 || member.has_missed_rollback();
     const bool has_had_more = member.forgotten_index() > held || (member.has_missed_rollback() && !serves);
     // A rollback since the copy was made explains a shorter log.

@@ -5,6 +5,14 @@
 #include "absl/time/clock.h"
 
 namespace keel::server {
+namespace {
+
+void InheritUpTo(raft::Index last, joining::Ancestry other, joining::Ancestry* own) {
+  CutAncestry(last.value(), &other);
+  *own = MergeAncestries(other, *own);
+}
+
+}  // namespace
 
 absl::Status LiveAncestry::NoteLeader(raft::Term term, uint64_t process, const std::string& its_ancestry) {
   absl::MutexLock lock(&mu_);
@@ -44,14 +52,12 @@ void LiveAncestry::NoteCommitted(raft::Index first, raft::EntryId last) {
   // A member that commits a leader's own entry shares that leader's past, also the part that came in a snapshot.
   joining::Ancestry inherited;
   if (!inherited.ParseFromString(std::exchange(leaders_ancestry_, ""))) return;
-  CutAncestry(last.index.value(), &inherited);
-  ancestry_ = MergeAncestries(inherited, ancestry_);
+  InheritUpTo(last.index, std::move(inherited), &ancestry_);
 }
 
 void LiveAncestry::Inherit(joining::Ancestry other) {
   absl::MutexLock lock(&mu_);
-  CutAncestry(EndOf(ancestry_).index.value(), &other);
-  ancestry_ = MergeAncestries(other, ancestry_);
+  InheritUpTo(EndOf(ancestry_).index, std::move(other), &ancestry_);
 }
 
 uint64_t LiveAncestry::LeaderOf(raft::Term term) const {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <utility>
-#include <vector>
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/log.h"
@@ -39,8 +38,12 @@ void FollowClock(absl::Time now, joining::Record* record) {
 // It blocks. With `only_notes` the result has no other files.
 absl::StatusOr<archive::Catalog> ScanAndNote(const std::string& place, const PauseCheck& check, bool only_notes) {
   const archive::Location dir(place, {.skips_forbidden = true});
-  KEEL_ASSIGN_OR_RETURN(archive::Catalog catalog,
-                        ScanForPauses(dir, only_notes ? std::vector<archive::Pause>() : check.pauses()));
+  archive::Catalog catalog;
+  if (only_notes || check.pauses().empty()) {
+    KEEL_ASSIGN_OR_RETURN(catalog.losses, ListLossNotes(dir));
+  } else {
+    KEEL_ASSIGN_OR_RETURN(catalog, ScanForPauses(dir, check.pauses()));
+  }
   for (const archive::LossNote& note : check.MissingNotes(catalog)) {
     KEEL_RETURN_IF_ERROR(WriteLossNote(dir, note));
     catalog.losses.push_back(note);

@@ -20,6 +20,11 @@ uint64_t KeptIndex(const joining::Rollback& rollback, const joining::Ancestry& a
   return 0;
 }
 
+joining::Ancestry KeptAncestry(const joining::Rollback& rollback, joining::Ancestry ancestry) {
+  CutAncestry(KeptIndex(rollback, ancestry), &ancestry);
+  return ancestry;
+}
+
 }  // namespace
 
 bool IsPaused(const joining::Record& record) {
@@ -76,7 +81,7 @@ void ForgetPauseOf(const joining::Rollback& rollback, const joining::Ancestry& a
 
 PauseCheck::PauseCheck(const joining::Record& record, Member member) : member_(std::move(member)) {
   for (const joining::Pause& pause : record.pauses()) {
-    member_.ancestry = MergeAncestries(pause.ancestry(), member_.ancestry);
+    if (pause.has_ancestry()) member_.ancestry = MergeAncestries(pause.ancestry(), member_.ancestry);
     if (pause.has_passed_over()) standing_.push_back(NoteOf(pause.passed_over()));
     absl::Time from = absl::FromUnixMicros(pause.from());
     if (pause.ends_by_joining()) {
@@ -87,6 +92,7 @@ PauseCheck::PauseCheck(const joining::Record& record, Member member) : member_(s
                        archive::Position{pause.index(), pause.term(), pause.revision()}, pause.held_index(),
                        pause.ends_by_joining()});
   }
+  kept_ = KeptAncestry(member_.rollback, member_.ancestry);
 }
 
 archive::LossNote PauseCheck::NoteOf(const joining::PassedOver& finding) const {
@@ -105,6 +111,7 @@ std::vector<archive::LossNote> PauseCheck::MissingNotes(const archive::Catalog& 
 void PauseCheck::Confirm(uint64_t index, const joining::Ancestry& ancestry) {
   confirmed_index_ = index;
   member_.ancestry = MergeAncestries(member_.ancestry, ancestry);
+  kept_ = KeptAncestry(member_.rollback, member_.ancestry);
 }
 
 std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Catalog& catalog,
@@ -114,9 +121,7 @@ std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Cat
     if (member_.rollback.is_unasked() || file.last.position.revision >= member_.rollback.revision())
       return end.index.value() > confirmed_index_ || RulesOut(member_.ancestry, end, file.leader_process, committed_by);
     // A recovery has given up what follows its log, but not what that log had lost before.
-    joining::Ancestry kept = member_.ancestry;
-    CutAncestry(KeptIndex(member_.rollback, kept), &kept);
-    return RulesOut(kept, end, file.leader_process, committed_by);
+    return RulesOut(kept_, end, file.leader_process, committed_by);
   };
   // Clusters with other static flags may share the place, as they may at a founding whose archive can be read.
   std::optional<archive::Catalog> own;

@@ -55,6 +55,7 @@ class PauseCheck {
   std::optional<joining::PassedOver> FindPassedOver(const archive::Catalog& catalog, const archive::Pause& pause) const;
 
   Member member_;
+  joining::Ancestry kept_;  // The part of the ancestry from before the outage of the last rollback.
   std::vector<archive::LossNote> standing_;
   std::vector<archive::Pause> pauses_;
   uint64_t confirmed_index_ = UINT64_MAX;

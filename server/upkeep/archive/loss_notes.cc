@@ -12,6 +12,11 @@
 #include "storage/disk.h"
 
 namespace keel::server::archive {
+namespace {
+
+constexpr char kLossNotePrefix[] = "lost-";
+
+}  // namespace
 
 std::optional<LossNote> LossNote::Parse(std::string_view name) {
   const std::vector<absl::string_view> parts = absl::StrSplit(ToAbsl(name), absl::ByAnyChar("-."));
@@ -64,12 +69,17 @@ absl::Status WriteLossNote(const Location& dir, const LossNote& note) {
   return created.ok() || absl::IsAlreadyExists(created) ? storage::Disk::Real().SyncDir(dir.name()) : created;
 }
 
-absl::StatusOr<std::vector<LossNote>> AcceptLastLoss(const Location& dir) {
+absl::StatusOr<std::vector<LossNote>> ListLossNotes(const Location& dir) {
   KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> names, dir.List(kLossNotePrefix));
   std::vector<LossNote> notes;
   for (const std::string& name : names) {
     if (const std::optional<LossNote> note = LossNote::Parse(name)) notes.push_back(*note);
   }
+  return notes;
+}
+
+absl::StatusOr<std::vector<LossNote>> AcceptLastLoss(const Location& dir) {
+  KEEL_ASSIGN_OR_RETURN(const std::vector<LossNote> notes, ListLossNotes(dir));
   std::vector<LossNote> open = OpenLosses(notes);
   for (LossNote& note : open) {
     note.is_accepted = note.cluster_id == open.back().cluster_id && note.archived_by > open.back().since;

@@ -14,8 +14,6 @@
 
 namespace keel::server::archive {
 
-inline constexpr char kLossNotePrefix[] = "lost-";
-
 struct LossNote {
   uint64_t cluster_id = 0;  // This cluster lacks the writes.
   absl::Time since;         // They were archived after this time, and by the next one.
@@ -38,6 +36,8 @@ bool HasOpenLoss(const std::vector<LossNote>& notes, uint64_t cluster_id);
 // Returns a text such as "cluster ID lacks writes at revision 17, archived by 2026-03-01T12:00:04Z".
 std::string LossText(const LossNote& note);
 
+// A bucket lists nothing else for this.
+absl::StatusOr<std::vector<LossNote>> ListLossNotes(const Location& dir);
 // A note that exists already is no error.
 absl::Status WriteLossNote(const Location& dir, const LossNote& note);
 // Accepts the last open loss, which is the one that the members report. Returns the notes that were open before, with

@@ -63,12 +63,12 @@ bool HasConsent(const ArchiveFile* file, const std::vector<LossNote>& notes, uin
 }  // namespace
 
 absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pause>& pauses) {
-  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> texts, dir.List(pauses.empty() ? kLossNotePrefix : ""));
+  KEEL_ASSIGN_OR_RETURN(const std::vector<std::string> texts, dir.List());
   std::map<uint64_t, NamesBySequence> directories;
   std::vector<std::string> telling;
   for (const std::string& text : texts) {
-    if (text.starts_with(kLossNotePrefix)) telling.push_back(text);
-    if (const std::optional<FileName> name = pauses.empty() ? std::nullopt : FileName::Parse(text))
+    if (LossNote::Parse(text).has_value()) telling.push_back(text);
+    if (const std::optional<FileName> name = FileName::Parse(text))
       directories[name->directory_id][name->sequence].push_back(*name);
   }
   for (const auto& [id, names] : directories) {

@@ -19,8 +19,7 @@ struct Pause {
   bool ends_by_joining = false;
 };
 
-// Lists the archive, and reads only the headers that FindLostWrites() needs for these pauses. Without any, the result
-// has only the notes of losses.
+// Lists the archive, and reads only the headers that FindLostWrites() needs for these pauses.
 absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pause>& pauses);
 
 // Returns true if the cluster's log lacks the last entry of this file, which was committed by that time.

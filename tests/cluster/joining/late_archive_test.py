@@ -92,6 +92,15 @@ class LateArchiveTest(ArchiveCase):
         self.assertFalse(self.has(members[0]))
         return reached
 
+    def move_copy_into_place(self, member):
+        """Restarts a member after roll_back() on its usual path, so that it can be rolled back again."""
+        member.stop()
+        put_back(member)
+        member.set(f"--data-dir={member.name}")
+        remove_note(member.name + ".copy")
+        remove_note(member.name)
+        self.launch(member)
+
     def test_older_machines_find_their_lost_writes_once_the_archive_is_back(self):
         members = self.launch(*self.static(3, *FLAGS))
         reached = self.roll_back(members, take_archive_down)
@@ -153,12 +162,7 @@ class LateArchiveTest(ArchiveCase):
             reached = self.roll_back([a], take_archive_down)
             bring_archive_back(a)
             self.finds(reached, a)
-            a.stop()
-            put_back(a)
-            a.set(f"--data-dir={a.name}")
-            remove_note(a.name + ".copy")
-            remove_note(a.name)
-            self.launch(a)
+            self.move_copy_into_place(a)
 
     def test_nobody_prunes_until_the_loss_is_accepted_for_all_members(self):
         a, b, c = members = self.launch(*self.static(3, *FLAGS))
@@ -218,12 +222,7 @@ class LateArchiveTest(ArchiveCase):
         for _ in range(2):
             reached.append(self.roll_back([a], lambda: None))
             self.archive(a, "new", 20)
-            a.stop()
-            put_back(a)
-            a.set(f"--data-dir={a.name}")
-            remove_note(a.name + ".copy")
-            remove_note(a.name)
-            self.launch(a)
+            self.move_copy_into_place(a)
         prune = KEELCTL, "archive", "prune", "archive", "--retention=1ms"
         for each in reversed(reached):
             self.assertIn(f"lacks writes at revision {each},", run(*prune).text)
