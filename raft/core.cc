@@ -262,7 +262,7 @@ void Core::Impl::ReadIndex(ReadId id) {
   } else if (leader() == kNobody) {
     FailRead(id, "no leader");
   } else {
-    Send(leader(), ReadIndexRequest{.id = forwarded_.Add(id, ticks_)});
+    Send(leader(), ReadIndexRequest{.id = forwarded_.Add(id, log_.commit(), ticks_)});
   }
 }
 
@@ -309,7 +309,11 @@ void Core::Impl::ResetElectionTimerInHurry() {
 
 void Core::Impl::BecomeFollower(Term term, MemberId leader) {
   KEEL_CHECK_GE(term, term_);
-  if (LeaderRole* role = leader_role()) FailLeaderReads(*role);
+  if (LeaderRole* role = leader_role()) {
+    FailLeaderReads(*role);
+    led_through_ = log_.last().index;
+    compared_through_ = log_.commit();
+  }
   // Whoever was asked answers in another term now, or is asked no more.
   if (term > term_ || leader != this->leader()) FailForwardedReads("the leader changed");
   if (term > term_) {

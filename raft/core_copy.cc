@@ -52,6 +52,7 @@ void Core::Impl::AppendFingerprint(std::string* out) const {
       sink(!IsRecentlyActive(progress));
     }
   }
+  sink(LastTrusted(), LastTrusted() < led_through_ ? led_through_ : Index(0));
   sink(forwarded_, install_.has_value());
   if (install_) sink(install_->meta, install_->handed, install_->fed);
   for (const auto& [id, fetch] : fetching_) sink(id, fetch.term, fetch.first);

@@ -55,8 +55,8 @@ void Core::Impl::HandleAppend(MemberId from, AppendRequest request) {
   HeardFromLeader(from);
   if (is_installing()) return;
   const Index commit = log_.commit();
-  if (request.prev.index > commit && !log_.Has(request.prev)) {
-    const Index agree_at = std::max(commit, log_.FloorByTerm(request.prev.index, request.prev.term));
+  if (request.prev.index > commit && (!log_.Has(request.prev) || request.prev.index > LastTrusted())) {
+    const Index agree_at = std::clamp(log_.FloorByTerm(request.prev.index, request.prev.term), commit, LastTrusted());
     Send(from, AppendResponse{.rejected = true,
                               .index = request.prev.index,
                               .hint = {*log_.TermAt(agree_at), agree_at},
@@ -66,6 +66,7 @@ void Core::Impl::HandleAppend(MemberId from, AppendRequest request) {
   // The request vouches for no more than this; our log may go on with entries of a deposed leader.
   const Index verified = std::max(commit, request.prev.index + request.entries.size());
   MergeEntries(std::move(request.entries));
+  compared_through_ = std::max(compared_through_, verified);
   log_.CommitTo(
       std::max(commit, std::min(request.commit, KEEL_MUTANT(kCommitToLastIndex) ? log_.last().index : verified)));
   SendAppendResponse(from, {.rejected = false,
@@ -79,7 +80,8 @@ void Core::Impl::MergeEntries(std::vector<Entry> entries) {
   // What is committed matches (validated). After that, entries we have are kept, whatever follows them: the request may
   // be old. Only a contradiction cuts (Raft §5.3).
   for (Entry& entry : entries) {
-    if (entry.id.index <= commit || (log_.Has(entry.id) && !KEEL_MUTANT(kTruncateAlways))) continue;
+    if (entry.id.index <= commit || (log_.Has(entry.id) && !HasNamesakeOf(entry) && !KEEL_MUTANT(kTruncateAlways)))
+      continue;
     if (entry.id.index <= log_.last().index) {
       log_.CutAfter(entry.id.index - 1);
       if (!KEEL_MUTANT(kCutKeepsMembership)) memberships_.CutAfter(entry.id.index - 1);

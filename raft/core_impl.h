@@ -116,6 +116,15 @@ class Core::Impl {
   bool ContradictsCommitted(EntryId id) const;
   absl::Status RefuseContradiction(const Message& message) const;
   bool IsOfOwnLeader(const Message& message) const { return message.from == leader() && message.term == term_; }
+  // Returns the last entry that this log may be trusted to have by its id alone.
+  Index LastTrusted() const {
+    const Index compared = std::max(log_.commit(), compared_through_);
+    return compared < led_through_ ? compared : Index(kIndexMax);
+  }
+  // Returns true if this log has another entry with that id in memory.
+  bool HasNamesakeOf(const Entry& entry) const {
+    return entry.id.index >= log_.cached_first() && log_.Has(entry.id) && log_.CachedAt(entry.id.index) != entry;
+  }
   // A leader counts on entries that this log does not hold.
   bool ShowsDataLoss(const Message& message) const;
 
@@ -290,6 +299,11 @@ class Core::Impl {
   HardState written_;           // The last one handed out to be written.
   Term durable_term_;           // On disk, with the vote that was written with it.
   uint64_t disk_moved_at_ = 0;  // Since then the disk has been idle, or has completed nothing.
+
+  // A leader that was set back with its memory has other entries than its followers under the same ids. So a former
+  // leader trusts its uncommitted ones, up to `led_through_`, only once another leader has sent them.
+  Index led_through_;
+  Index compared_through_;
 
   ForwardedReads forwarded_;
   uint64_t read_round_ = 0;  // Newest of all leaderships of this core.

@@ -41,10 +41,11 @@ absl::Status Core::Impl::Validate(const Message& message) const {
     }
     if (request->epoch == 0 && request->kind != FeedRequest::Kind::kProbe) return Refuse(message, "no epoch");
   }
-  // A read index names an entry of the leader's own term.
+  // A read index names an entry of the leader's own term, and covers all that was committed before the request.
   if (const auto* read = std::get_if<ReadIndexResponse>(&message.body); read != nullptr && IsOfOwnLeader(message)) {
     const bool is_committed = read->index > Index(0) && read->index <= log_.commit();
     if (is_committed && log_.TermAt(log_.commit()) < term_) return DivergedError();
+    if (read->index < forwarded_.FloorOf(read->id)) return DivergedError();
   }
   if (const auto* feed = std::get_if<Feed>(&message.body)) return ValidateFeed(message, *feed);
   if (IsFromLeader(message) && message.term >= term_) return ValidateFromLeader(message);
@@ -76,6 +77,12 @@ absl::Status Core::Impl::ValidateFromLeader(const Message& message) const {
   if (message.term == term_ && leader() != kNobody && leader() != message.from) {
     return Refuse(message, "the term has another leader");
   }
+  // No other member can be elected while this one leads as the only voter. If another leader calls all the same, this
+  // process was resumed from a snapshot of its memory that predates the other voters. It may have committed entries
+  // since, under ids that the sender has used for different ones.
+  const bool has_led = leader_role() != nullptr || (led_through_ != Index(0) && led_through_ == log_.last().index);
+  if (has_led && !membership().is_joint() && membership().voters.size() == 1 && membership().IsVoter(options_.id))
+    return DivergedError();
   if (const auto* request = std::get_if<AppendRequest>(&message.body)) return ValidateAppend(message, *request);
   if (const auto* heartbeat = std::get_if<Heartbeat>(&message.body)) {
     const EntryId commit = heartbeat->commit;
@@ -140,8 +147,10 @@ absl::Status Core::Impl::ValidateEntries(const Message& message, EntryId prev,
   }
   if (prev.term > message.term) return Refuse(message, "entries of a later term than the message");
   for (const Entry& entry : entries) {
-    if (entry.id.index > log_.commit()) break;
-    if (ContradictsCommitted(entry.id)) return RefuseContradiction(message);
+    if (entry.id.index > log_.last().index) break;
+    // Only a leader that was set back with its memory gives one id to two entries. If that was this member, it yields.
+    const bool is_namesake = entry.id.index <= LastTrusted() && HasNamesakeOf(entry);
+    if (is_namesake || ContradictsCommitted(entry.id)) return RefuseContradiction(message);
   }
   return absl::OkStatus();
 }

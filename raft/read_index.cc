@@ -33,10 +33,15 @@ std::vector<ReadRounds::Read> ReadRounds::TakeAll() {
   return reads;
 }
 
-ReadId ForwardedReads::Add(ReadId id, uint64_t now) {
+ReadId ForwardedReads::Add(ReadId id, Index commit, uint64_t now) {
   const ReadId number(next_++);
-  asked_.push_back({number, id, now});
+  asked_.push_back({number, id, commit, now});
   return number;
+}
+
+Index ForwardedReads::FloorOf(ReadId number) const {
+  const auto it = std::ranges::find(asked_, number, &Asked::number);
+  return it != asked_.end() ? it->commit : Index(0);
 }
 
 std::optional<ReadId> ForwardedReads::Take(ReadId number) {

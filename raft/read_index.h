@@ -70,8 +70,10 @@ class ForwardedReads {
  public:
   explicit ForwardedReads(uint64_t first) : next_(first) {}
 
-  // The number to ask with.
-  ReadId Add(ReadId id, uint64_t now);
+  // The number to ask with. `commit` is the asker's commit index.
+  ReadId Add(ReadId id, Index commit, uint64_t now);
+  // Returns the least index that a true answer can have, or zero if nobody waits for it.
+  Index FloorOf(ReadId number) const;
   // The caller's id, once; nullopt: nobody waits for it any more.
   std::optional<ReadId> Take(ReadId number);
   // Those asked at or before `deadline`.
@@ -80,13 +82,14 @@ class ForwardedReads {
 
   template <typename Sink>
   void DescribeTo(Sink& sink) const {
-    for (const Asked& asked : asked_) sink(asked.id);
+    for (const Asked& asked : asked_) sink(asked.id, asked.commit);
   }
 
  private:
   struct Asked {
     ReadId number;
     ReadId id;
+    Index commit;
     uint64_t at;
   };
 

@@ -92,7 +92,7 @@ void Repairer::AddMetrics() {
 
 void Repairer::OnFailure(const absl::Status& why) {
   if (why == raft::ForgottenEntriesError()) return OnForgotten(why);
-  if (why == raft::DivergedError()) return has_diverged_.store(true);
+  if (raft::IsDiverged(why)) return has_diverged_.store(true);
   if (!Damage().ok()) return has_failed_.store(true);
   if (!absl::IsDataLoss(why)) return options_.end(why);
   // The data is bad although its checksums are valid. Every peer may have the same data, so no repair is tried.

@@ -126,6 +126,61 @@ TEST_F(RaftAbstainTest, AMemberThatHasCommittedWhatItsLeaderLacksServesNoRead) {
   }
 }
 
+TEST_F(RaftAbstainTest, AFollowerRefusesALeaderThatHasForgottenEntriesOfItsOwnTerm) {
+  for (const bool by_read : {true, false}) {
+    Rig rig(RigOptions(), RigState(3, {3}));
+    AppendRequest append{.prev = {Term(3), Index(1)}, .entries = Entries(2, {5, 5}), .commit = Index(2)};
+    ASSERT_TRUE(rig.Receive(2, 5, append).ok());
+    const auto answer = [&rig](uint64_t index) {
+      return ReadIndexResponse{.id = rig.Sent<ReadIndexRequest>(2).back().id, .index = Index(index)};
+    };
+    // A repeated append proves nothing, and neither does an answer that a later commit has overtaken.
+    rig.core.ReadIndex(ReadId(1));
+    rig.Sync();
+    const MessageBody overtaken = answer(2);
+    append.commit = Index(3);
+    ASSERT_TRUE(rig.Receive(2, 5, append).ok());
+    ASSERT_TRUE(rig.Receive(2, 5, overtaken).ok());
+
+    rig.core.ReadIndex(ReadId(2));
+    rig.Sync();
+    append.entries.back().payload = Payload("another write");
+    EXPECT_EQ(by_read ? rig.Receive(2, 5, answer(2)) : rig.Receive(2, 5, append), DivergedError());
+  }
+}
+
+TEST_F(RaftAbstainTest, AFormerLeaderComparesItsUncommittedEntriesBeforeItCommitsThem) {
+  Rig rig(3);
+  rig.LeadAndCommit();
+  const EntryId committed = rig.core.status().last;
+  ASSERT_TRUE(rig.core.Propose({Payload("after the return")}).ok());
+  rig.Sync();
+  const EntryId own = rig.core.status().last;
+  const uint64_t term = own.term.value() + 1;
+  ASSERT_TRUE(rig.Receive(2, term, AppendRequest{.prev = own, .commit = own.index}).ok());
+  rig.Sync();
+  EXPECT_EQ(rig.core.status().commit, committed.index);
+  EXPECT_EQ(rig.Sent<AppendResponse>(2).back().hint, committed);
+
+  const Entry before{.id = own, .type = EntryType::kCommand, .payload = Payload("before the return")};
+  ASSERT_TRUE(rig.Receive(2, term, AppendRequest{.prev = committed, .entries = {before}, .commit = own.index}).ok());
+  rig.Sync();
+  EXPECT_EQ(rig.core.status().commit, own.index);
+  // A repeat would be refused if the member had kept its own entry.
+  EXPECT_TRUE(rig.Receive(2, term, AppendRequest{.prev = committed, .entries = {before}}).ok());
+}
+
+TEST_F(RaftAbstainTest, TheOnlyVoterFollowsNoOtherLeader) {
+  Rig rig(1);
+  rig.LeadAndCommit();
+  const EntryId own = rig.core.status().last;
+  const uint64_t term = own.term.value() + 1;
+  EXPECT_EQ(rig.Receive(2, term, AppendRequest{.prev = own, .commit = own.index}), DivergedError());
+  // A commit beyond the log would otherwise make it an older copy, whose data is given up unasked.
+  EXPECT_EQ(rig.Receive(2, term, Heartbeat{.commit = {own.term, own.index + 9}}), DivergedError());
+  EXPECT_EQ(rig.core.status().leader, MemberId(1));
+}
+
 TEST_F(RaftAbstainTest, AVoterThatHasLostItsPromotionDoesNotClaimToBeAnObserver) {
   InitialState initial = Abstaining(3);
   initial.membership.voters = Ids({2, 3});
