@@ -38,7 +38,7 @@ class ProposerImpl final : public Proposer {
     raft::Node* const node = node_.load(std::memory_order_acquire);
     // A node that starts applies what it has before anybody can be told of it.
     if (node == nullptr) return done(errors::kNotStarted());
-    const uint64_t id = next_id_.fetch_add(1, std::memory_order_relaxed);
+    const uint64_t id = NextId();
     command.set_request_id(id);
     std::string bytes = command.SerializeAsString();
     if (bytes.size() > options_.request_bytes_max && !IsMembersOwn(command)) {
@@ -58,8 +58,8 @@ class ProposerImpl final : public Proposer {
   }
 
   absl::StatusOr<uint64_t> Await(absl::Time deadline, Done done) override {
-    const uint64_t id = next_id_.fetch_add(1, std::memory_order_relaxed);
-    if (absl::Status status = Register(id, command::Command::BODY_NOT_SET, deadline, &done); !status.ok()) {
+    const uint64_t id = NextId();
+    if (absl::Status status = Register(id, command::Command::BODY_NOT_SET, {}, deadline, &done); !status.ok()) {
       return status;
     }
     return id;
@@ -69,11 +69,12 @@ class ProposerImpl final : public Proposer {
     if (Done done = Take(request_id, why)) done(why);
   }
 
-  bool IsWaiting(uint64_t request_id) const override {
+  bool IsWaiting(uint64_t request_id, const raft::Payload& payload) const override {
     if (!IsOurs(request_id)) return false;
     const Shard& shard = ShardOf(request_id);
     absl::MutexLock lock(&shard.mutex);
-    return shard.calls.contains(request_id);
+    const auto call = shard.calls.find(request_id);
+    return call != shard.calls.end() && (call->second.payload.empty() || call->second.payload == payload);
   }
 
   void Complete(uint64_t request_id, ApplyResult result) override {
@@ -119,6 +120,7 @@ class ProposerImpl final : public Proposer {
  private:
   struct Call {
     command::Command::BodyCase kind = command::Command::BODY_NOT_SET;
+    raft::Payload payload;  // It is empty after Await().
     absl::Time submitted;
     absl::Time deadline;
     Done done;
@@ -136,25 +138,31 @@ class ProposerImpl final : public Proposer {
     absl::Time give_up_at = absl::InfiniteFuture();
   };
   static constexpr size_t kShards = 8;
+  static constexpr uint64_t kIdStep = uint64_t{1} << 20;
 
-  // A random number for this incarnation of the process in the upper half and a counter in the lower one. The counter
-  // may run over into the upper half: what matters is that nobody else counts there.
+  // The ids count in steps from a random number for this incarnation of the process. They may wrap around: what matters
+  // is that nobody else counts there.
   static uint64_t FirstId(const Options& options, uint64_t member_id) {
     Random random((options.seed.has_value() ? *options.seed : Random::EntropySeed()) ^ member_id);
-    return (random.Below(uint64_t{1} << 32) << 32) | 1;
+    return (random.Below(UINT64_MAX / kIdStep) * kIdStep) | 1;
+  }
+  // A process that is set back with its memory counts the same again, but its clock's nanoseconds differ.
+  uint64_t NextId() {
+    const auto nanos = static_cast<uint64_t>(absl::ToUnixNanos(clock_->Now()));
+    return next_id_.fetch_add(kIdStep, std::memory_order_relaxed) + nanos % (kIdStep - 1);
   }
   bool IsOurs(uint64_t id) const { return id - first_id_ < next_id_.load(std::memory_order_relaxed) - first_id_; }
 
-  Shard& ShardOf(uint64_t id) { return shards_[id % kShards]; }
-  const Shard& ShardOf(uint64_t id) const { return shards_[id % kShards]; }
+  Shard& ShardOf(uint64_t id) { return shards_[id / kIdStep % kShards]; }
+  const Shard& ShardOf(uint64_t id) const { return shards_[id / kIdStep % kShards]; }
 
   void Propose(uint64_t id, command::Command::BodyCase kind, std::string bytes, absl::Time deadline, Done done) {
-    if (absl::Status status = Register(id, kind, deadline, &done); !status.ok()) {
+    raft::Payload payload(std::move(bytes));
+    if (absl::Status status = Register(id, kind, payload, deadline, &done); !status.ok()) {
       done(std::move(status));
       return;
     }
-    const absl::Status proposed =
-        node_.load(std::memory_order_acquire)->Propose(raft::Payload(std::move(bytes)), deadline);
+    const absl::Status proposed = node_.load(std::memory_order_acquire)->Propose(std::move(payload), deadline);
     if (proposed.ok()) return;
     const absl::Status why = absl::IsUnavailable(proposed) ? errors::kStopped() : errors::kTooManyRequests();
     // Stop() or the timer may have answered meanwhile.
@@ -162,7 +170,8 @@ class ProposerImpl final : public Proposer {
   }
 
   // Takes `*done` only when it returns OK.
-  absl::Status Register(uint64_t id, command::Command::BodyCase kind, absl::Time deadline, Done* done) {
+  absl::Status Register(uint64_t id, command::Command::BodyCase kind, raft::Payload payload, absl::Time deadline,
+                        Done* done) {
     if (waiting_.fetch_add(1) >= options_.waiting_max) {
       waiting_.fetch_sub(1, std::memory_order_relaxed);
       return errors::kTooManyRequests();
@@ -175,7 +184,11 @@ class ProposerImpl final : public Proposer {
       waiting_.fetch_sub(1, std::memory_order_relaxed);
       return errors::kStopped();
     }
-    shard.calls.emplace(id, Call{.kind = kind, .submitted = now, .deadline = deadline, .done = std::move(*done)});
+    shard.calls.emplace(id, Call{.kind = kind,
+                                 .payload = std::move(payload),
+                                 .submitted = now,
+                                 .deadline = deadline,
+                                 .done = std::move(*done)});
     shard.earliest = std::min(shard.earliest, deadline);
     return absl::OkStatus();
   }

@@ -66,8 +66,9 @@ class Proposer {
   virtual void Abandon(uint64_t request_id, const absl::Status& why) = 0;
 
   // --- For the applier.
-  // True when a call waits for `request_id`: only then is a response worth building.
-  virtual bool IsWaiting(uint64_t request_id) const = 0;
+  // True when a call waits for `request_id`: only then is a response worth building. A process that was set back with
+  // its memory may use an id again, so the call must also have proposed this `payload`.
+  virtual bool IsWaiting(uint64_t request_id, const raft::Payload& payload) const = 0;
   virtual void Complete(uint64_t request_id, ApplyResult result) = 0;
 
   // --- For raft events and shutdown.

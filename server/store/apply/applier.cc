@@ -309,7 +309,7 @@ class ApplierImpl final : public Applier {
       case raft::EntryType::kNoop:
         break;
       case raft::EntryType::kCommand: {
-        const bool waiting = proposer_->IsWaiting(command->request_id());
+        const bool waiting = proposer_->IsWaiting(command->request_id(), entry.payload);
         ApplyResult result;
         const auto begin = Stopwatch::now();
         KEEL_RETURN_IF_ERROR(executor_.Execute(

@@ -240,11 +240,39 @@ TEST_F(ProposerTest, StopAnswersEveryCallNowAndLater) {
   EXPECT_EQ(Submit(absl::Seconds(7)).Get().status(), errors::kStopped());
 }
 
+uint64_t AwaitedId(Proposer& proposer) {
+  return proposer.Await(absl::InfiniteFuture(), [](const auto&) {}).value_or(0);
+}
+
+TEST_F(ProposerTest, RepeatsNoIdAfterAResume) {
+  const auto original = Proposer::Create({.seed = 1}, 2, &member_.clock());
+  const auto resumed = Proposer::Create({.seed = 1}, 2, &member_.clock());
+  const uint64_t used = AwaitedId(*original);
+  member_.clock().Advance(absl::Nanoseconds(30));
+  const uint64_t next = AwaitedId(*resumed);
+  EXPECT_TRUE(resumed->IsWaiting(next, {}));
+  EXPECT_FALSE(resumed->IsWaiting(used, {}));
+}
+
+TEST_F(ProposerTest, AnswersNoCallWithAnotherCommandOfItsId) {
+  member_.node().SetDropping(true);
+  const uint64_t first = AwaitedId(member_.proposer());
+  const uint64_t id = 2 * AwaitedId(member_.proposer()) - first;
+  Submit(absl::Seconds(7));
+  command::Command command;
+  command.set_request_id(id);
+  command.mutable_put()->set_key("k");
+  for (const char* const value : {"v", "w"}) {
+    command.mutable_put()->set_value(value);
+    EXPECT_EQ(member_.proposer().IsWaiting(id, raft::Payload(command.SerializeAsString())), *value == 'v');
+  }
+}
+
 TEST_F(ProposerTest, KnowsNothingOfProposalsOfOthers) {
   const auto other = Proposer::Create({}, 2, &member_.clock());
-  EXPECT_FALSE(other->IsWaiting(0));
-  EXPECT_FALSE(other->IsWaiting(1));
-  EXPECT_FALSE(other->IsWaiting(~uint64_t{0}));
+  EXPECT_FALSE(other->IsWaiting(0, {}));
+  EXPECT_FALSE(other->IsWaiting(1, {}));
+  EXPECT_FALSE(other->IsWaiting(~uint64_t{0}, {}));
   other->Complete(12345, {});
 }
 

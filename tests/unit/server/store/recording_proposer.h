@@ -23,7 +23,7 @@ class RecordingProposer final : public Proposer {
     return absl::UnimplementedError("not asked for");
   }
   void Abandon(uint64_t /*request_id*/, const absl::Status& /*why*/) override {}
-  bool IsWaiting(uint64_t request_id) const override { return request_id % 2 == 1; }
+  bool IsWaiting(uint64_t request_id, const raft::Payload&) const override { return request_id % 2 == 1; }
   void Complete(uint64_t request_id, ApplyResult result) override {
     std::string text = std::to_string(request_id) + " at " + std::to_string(result.revision) + ": ";
     if (!result.status.ok()) text += result.status.ToString();
