@@ -50,7 +50,8 @@ absl::Status CheckLogLink(const std::string& data_dir, const std::string& wal_di
   if (!has_run && HoldsFiles(wal_dir)) {
     return refused(
         "is not an empty directory, but the member is new; mount the data directory that it belongs to, or name an "
-        "empty one");
+        "empty one. If that directory is lost, and no other member has the log's entries, restore with --with-log "
+        "(docs/outage.md)");
   }
   return absl::OkStatus();
 }

@@ -33,7 +33,8 @@ without a loss of what was acknowledged.
 With
 .B \-\-check
 it starts nothing and changes nothing, and says what a start with these flags would refuse: settings that do not fit
-together, certificates that cannot be used, data of a newer version. The member may run meanwhile.
+together, certificates that cannot be used, data of a newer version. It does not look for damage.
+The member may run meanwhile.
 .SH OPTIONS
 Every flag may also come from the environment as ETCD_NAME, and, without its dashes, from the file named by
 .BR \-\-config\-file ,
