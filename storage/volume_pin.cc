@@ -23,9 +23,12 @@ PinRegistry& Pins() {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<VolumePin>> VolumePin::Take(const std::string& data_dir) {
+absl::StatusOr<std::unique_ptr<VolumePin>> VolumePin::Take(const std::string& data_dir,
+                                                           std::initializer_list<const char*> folders) {
   std::unique_ptr<VolumePin> pin(new VolumePin(data_dir + "/"));
-  for (const std::string& dir : {data_dir, data_dir + "/log", data_dir + "/state"}) {
+  std::vector<std::string> dirs = {data_dir};
+  for (const char* const folder : folders) dirs.push_back(pin->prefix_ + folder);
+  for (const std::string& dir : dirs) {
     const int fd = ::open(dir.c_str(), O_PATH | O_CLOEXEC);
     if (fd < 0) return ErrnoStatus(errno, "open " + dir);
     pin->parts_.emplace_back(dir, fd);

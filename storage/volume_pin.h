@@ -1,5 +1,6 @@
 #pragma once
 
+#include <initializer_list>
 #include <memory>
 #include <string>
 #include <utility>
@@ -9,12 +10,13 @@
 
 namespace keel::storage {
 
-// Remembers which directories a running member uses. Files are created and removed by name, so without it a member
+// Remembers which directories a member uses. Files are created and removed by name, so without it a member
 // would write over the files of a volume that is mounted after its start. Thread-safe.
 class VolumePin {
  public:
-  // Pins `data_dir`, its log and its state for as long as the result lives.
-  static absl::StatusOr<std::unique_ptr<VolumePin>> Take(const std::string& data_dir);
+  // Pins `data_dir` and its `folders` for as long as the result lives.
+  static absl::StatusOr<std::unique_ptr<VolumePin>> Take(const std::string& data_dir,
+                                                         std::initializer_list<const char*> folders);
   ~VolumePin();
   VolumePin(const VolumePin&) = delete;
   VolumePin& operator=(const VolumePin&) = delete;

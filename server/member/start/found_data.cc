@@ -179,6 +179,7 @@ absl::Status FoundData::LookAtFiles(const std::optional<VolumeNote>& note) {
   KEEL_RETURN_IF_ERROR(LookAtLog());
   if (AwaitsVolume(note)) {
     found_.has_had_data = had_data;
+    Close();  // Open files would keep the operator from unmounting the wrong volume.
     return absl::OkStatus();
   }
   KEEL_RETURN_IF_ERROR(CountStartsInLog());
@@ -278,6 +279,10 @@ absl::Status FoundData::LookAtState() {
   handled_.is_repaired = handled_.is_repaired || !repaired.empty() || !rewritten.empty();
   KEEL_RETURN_IF_ERROR(BeginReencryption(dir));
   const absl::StatusOr<std::optional<std::string>> current = storage::CurrentGeneration(dir.state_dir());
+  // A waiting member writes its file JOIN by name, and an open state changes files even when it is closed.
+  KEEL_ASSIGN_OR_RETURN(member_->volume_pin, current.ok() && current->has_value()
+                                                 ? storage::VolumePin::Take(dir.path(), {"state"})
+                                                 : storage::VolumePin::Take(dir.path(), {}));
   absl::StatusOr<std::unique_ptr<storage::StateStore>> store =
       current.ok() && !current->has_value() ? absl::DataLossError(dir.state_dir() + "/CURRENT is missing")
                                             : OpenBesideLaterStates(dir);
@@ -621,7 +626,8 @@ absl::Status FoundData::OpenLog(const Decision& decision) {
     KEEL_RETURN_IF_ERROR(storage::CreateDirs(config_.wal_dir.empty() ? dir.log_dir() : config_.wal_dir));
     KEEL_ASSIGN_OR_RETURN(member_->log_claim, storage::LogClaim::Take(dir.log_dir(), member_->identity.directory_id));
   }
-  KEEL_ASSIGN_OR_RETURN(member_->volume_pin, storage::VolumePin::Take(dir.path()));
+  KEEL_RETURN_IF_ERROR(storage::VolumePin::Check(dir.path()));  // The open state must be on the volume that is pinned.
+  KEEL_ASSIGN_OR_RETURN(member_->volume_pin, storage::VolumePin::Take(dir.path(), {"log", "state"}));
   KEEL_RETURN_IF_ERROR(storage::LogClaim::Mark(dir.log_dir(), member_->identity.directory_id));
 
   storage::RaftLogOptions options = LogOptions();
