@@ -49,6 +49,21 @@ const joining::Profile& ProfileOf(const joining::Layout& layout, uint64_t member
   return joining::Profile::default_instance();
 }
 
+std::vector<joining::Rollback> ConsentsOf(const joining::Layout& layout) {
+  std::vector<joining::Rollback> consents(layout.earlier_consents().begin(), layout.earlier_consents().end());
+  if (layout.rollback().id() != 0 && !layout.rollback().is_unasked()) consents.push_back(layout.rollback());
+  return consents;
+}
+
+void AddRollback(const joining::Rollback& rollback, joining::Layout* layout) {
+  constexpr int kEarlierConsentsMax = 16;
+  const std::vector<joining::Rollback> consents = ConsentsOf(*layout);
+  auto& earlier = *layout->mutable_earlier_consents();
+  earlier.Assign(consents.begin(), consents.end());
+  if (earlier.size() > kEarlierConsentsMax) earlier.erase(earlier.begin());
+  *layout->mutable_rollback() = rollback;
+}
+
 std::optional<joining::LayoutChange> MissingFromLayout(const joining::Layout& layout, const joining::Profile& own,
                                                        const std::vector<uint64_t>& former_foundings) {
   joining::LayoutChange change;

@@ -24,6 +24,12 @@ joining::Layout LayoutOf(const storage::StateStore& store);
 // Returns an empty profile if the member has published none.
 const joining::Profile& ProfileOf(const joining::Layout& layout, uint64_t member_id);
 
+// Returns the last rollbacks with which an operator has given entries up, oldest first. That of a restore begins a new
+// log, and so gives up none of its entries.
+std::vector<joining::Rollback> ConsentsOf(const joining::Layout& layout);
+// Makes `rollback` the last one.
+void AddRollback(const joining::Rollback& rollback, joining::Layout* layout);
+
 // Returns the next change that a member with this profile and these recoveries has to propose, if any.
 std::optional<joining::LayoutChange> MissingFromLayout(const joining::Layout& layout, const joining::Profile& own,
                                                        const std::vector<uint64_t>& former_foundings);

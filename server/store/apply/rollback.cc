@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include "proto/joining.pb.h"
+#include "server/cluster/joining/layout.h"
 
 namespace keel::server {
 namespace {
@@ -19,7 +20,8 @@ bool IsRollback(const command::Command& command) { return LayoutChangeOf(command
 absl::Status ApplyRollback(const command::Command& command, uint64_t index, storage::ApplyBatch* batch,
                            ApplyEffects* effects) {
   joining::Rollback rollback = LayoutChangeOf(command).rollback();
-  const storage::Revision revision = std::max(storage::Revision(rollback.revision()), batch->revision());
+  const storage::Revision kept = batch->revision();
+  const storage::Revision revision = std::max(storage::Revision(rollback.revision()), kept);
   bool is_first = false;
   batch->EditLayout([&](std::string* bytes) {
     joining::Layout layout;
@@ -28,12 +30,13 @@ absl::Status ApplyRollback(const command::Command& command, uint64_t index, stor
     if (!is_first) return;
     rollback.set_index(index);
     rollback.set_revision(revision.value());
-    *layout.mutable_rollback() = rollback;
+    rollback.set_kept_revision(kept.value());
+    AddRollback(rollback, &layout);
     *bytes = layout.SerializeAsString();
   });
   if (!is_first) return absl::OkStatus();
   effects->flush = true;
-  if (revision == batch->revision()) return absl::OkStatus();
+  if (revision == kept) return absl::OkStatus();
   // The compaction tells watchers that what they have seen may be gone.
   batch->SkipTo(revision);
   effects->history_imported = true;
