@@ -85,19 +85,20 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
           .base_interval = config.archive_base_interval,
           .retention = config.archive_retention,
           // Archives a new snapshot if this member may have lost entries. A restore must not replay those entries from
-          // another member's files.
-          .base_at_start = data.is_forced || data.damage.is_accepted,
+          // another member's files. The same holds if its state has differed from the others'.
+          .base_at_start = data.is_forced || data.damage.is_accepted || data.damage.has_new_state,
           .kept_index = is_repairing ? UINT64_MAX : data.initial.last.value(),
           .is_quiet_when_idle = is_bucket,
           .recipients = *recipients,
           .backlog_bytes = config.archive_backlog_bytes,
           .cluster_id = data.identity.cluster_id,
           .directory_id = data.identity.directory_id,
+          .process = data.process,
           .member_name = config.name,
           .data_dir = data.data_dir->path(),
           .scratch_dir = data.data_dir->incoming_dir(),
           .disk_room = [disk = &data.data_dir->disk()] { return disk->BytesUntilLow(); },
-          .leader_process = [ancestry = data.ancestry](uint64_t term) { return ancestry->LeaderOf(raft::Term(term)); }};
+          .ancestry = [ancestry = data.ancestry] { return ancestry->Get(); }};
 }
 
 void AddArchiveSeries(const archive::Archiver* archiver, Metrics* metrics) {

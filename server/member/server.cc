@@ -349,7 +349,7 @@ class ServerImpl final : public Server {
   absl::Duration ElectionTimeout() const { return absl::Milliseconds(config_.election_ms); }
 
   std::unique_ptr<IntegrityPeers> NewIntegrityPeers() const {
-    return DialIntegrityPeers(data_.store.get(), tls_.peers().client, ElectionTimeout());
+    return DialIntegrityPeers(data_.store.get(), data_.ancestry, tls_.peers().client, ElectionTimeout());
   }
 
   raft::Room RoomOnDisk() {
@@ -526,6 +526,7 @@ class ServerImpl final : public Server {
     peer_options.abstains = data_.KnowsOfLoss();
     peer_options.seen = data_.seen;
     peer_options.ancestry = data_.ancestry;
+    peer_options.check_later_side = std::bind_front(&Lookout::CheckLaterSide, &*lookout_);
     peer_options.peer_urls = Texts(config_.initial_advertise_peer_urls);
     peer_options.joining = !data_.store->bootstrapped();
     peer_options.beginning = data_.founding->id();
@@ -540,7 +541,8 @@ class ServerImpl final : public Server {
     // The largest entry must get through, and another one wait behind it.
     peer_options.message_bytes_max = std::max(peer_options.message_bytes_max, config_.max_request_bytes + (1u << 20));
     peer_options.queue_bytes_max = std::max(peer_options.queue_bytes_max, 2 * peer_options.message_bytes_max);
-    integrity_service_.emplace(data_.identity.cluster_id, data_.store.get());
+    integrity_service_.emplace(data_.identity.cluster_id, data_.store.get(),
+                               std::bind_front(&Lookout::CheckSide, &*lookout_));
     founding_ = FoundingService::Create(FoundingOptionsOf(config_, data_, tls_.peers().client), data_.founding.get(),
                                         data_.store.get(), proposer_.get());
     peer_options.on_member_change = [this](const RpcHeaders& headers, const absl::Status& outcome) {

@@ -55,6 +55,9 @@ class StartRules {
     if (own_.is_set_back()) return RunOlderCopy();
     if (own_.waits() && fellows_.Newest(&Standing::reads_archive) != nullptr && Leader() == nullptr && !HasWaited())
       return {kWait, "looking for later writes in the archive"};
+    // A member that has refused a leader may not know that leader's address until the leader calls again.
+    if (own_.waits() && now_.record.refused_term() != 0 && !HasWaited())
+      return {kWait, "looking for the leader that this member has refused"};
     if (!flags_.forces || !own_.waits()) return {};
     return {kRun, absl::StrCat("ignoring --force-new-cluster, because ",
                                AwaitsFounding() ? "this cluster has never served; a restore with only this member in "
@@ -222,8 +225,8 @@ class StartRules {
   // partition. It may take over from one that is newer and has fewer entries, such as old machines that have booted
   // first.
   Decision AsYielded(Decision decision, const Standing& winner) const {
-    const bool is_elder = HasFoundedAgain(own_, winner) || TenureOf(Fellows(winner, survey_)).since <
-                                                               std::max(own_.serves_since(), now_.record.started_at());
+    const bool is_elder = HasFalseTenure(own_, winner) || TenureOf(Fellows(winner, survey_)).since <
+                                                              std::max(own_.serves_since(), now_.record.started_at());
     decision.yields =
         CouldHaveGoneOn() && (IsAlive(winner) || HasWaited()) && (is_elder || winner.last_index() >= own_.last_index());
     if (decision.yields) decision.witness = winner.name();
@@ -266,7 +269,11 @@ class StartRules {
   }
   Verdict Led() const {
     if (own_.waits() && IsSound() && IsOnlyVoter(own_) && HasUnfinishedRecovery(now_)) return ResumeRecovery();
-    return own_.has_leader() ? Verdict(Decision()) : std::nullopt;
+    // The leader's stream may have begun before the fork could show.
+    const bool is_misled = absl::c_any_of(fellows_.forked(), [this](const Standing* other) {
+      return other->leads() && other->member_id() == now_.leader_id;
+    });
+    return own_.has_leader() && (!is_misled || IsAmongTheLiving()) ? Verdict(Decision()) : std::nullopt;
   }
 
   // The data stays in its place until a leader is there to give the member a new one.
@@ -286,8 +293,11 @@ class StartRules {
   const Standing* ForkedLeader() const {
     const auto forked = std::ranges::find_if(fellows_.forked(), &Standing::leads);
     if (forked != fellows_.forked().end() && !IsAmongTheLiving()) return *forked;
-    return fellows_.Newest([refused = now_.record.refused_term()](const Standing& other) {
-      return other.leads() && refused != 0 && other.last_term() <= refused;
+    const uint64_t refused = now_.record.refused_term();
+    // The marks may not show a fork under one leader yet, so a later leader may be on the other side too.
+    const bool is_within = IsVoter(own_) && EndOf(own_.ancestry()).term.value() == refused;
+    return fellows_.Newest([refused, is_within](const Standing& other) {
+      return other.leads() && refused != 0 && (other.last_term() <= refused || is_within);
     });
   }
   // Returns true if this side of a fork may be a majority, which has taken writes since the operator's consent.

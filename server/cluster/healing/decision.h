@@ -58,6 +58,7 @@ struct Situation {
   std::string shared_address;  // A URL of this drill whose port is that of an original member.
   bool has_had_data = false;   // This process has seen a member in the directory.
   bool has_served = false;     // The member runs, and has been up to date with a leader since its start.
+  uint64_t leader_id = 0;      // The running member follows this one.
   double waited = 0;           // For how many election timeouts the member has been starting, or without a leader.
   double rivalled = 0;         // For how many of them each survey has shown an ElderRival().
   double other_data_at = 0;    // The value of `waited` when a survey has last shown a HolderOfOtherData().

@@ -36,6 +36,18 @@ bool HasRecoveredFrom(const joining::Standing& member, const joining::Standing& 
           (IsOnlyVoter(member) && (HasGivenUp(member, other) || is_sibling)));
 }
 
+// Returns true if the leader of `member` lacks a change of the membership that it has committed in its own term. Such a
+// leader was resumed from a snapshot of its memory, so its side has not served for as long as it claims.
+bool HasForgetfulLeader(const joining::Standing& member, const joining::Standing& other) {
+  const uint64_t leader = member.has_leader() ? LeaderOf(member.ancestry(), member.last_term()) : 0;
+  const auto has_change = [&](const joining::Ancestry::Term& term) {
+    return term.term() == member.last_term() && term.leader_process() == leader &&
+           term.first_index() <= other.membership_index() && other.membership_index() <= term.last_index();
+  };
+  return leader != 0 && member.founding_id() == other.founding_id() &&
+         member.membership_index() < other.membership_index() && absl::c_any_of(other.ancestry().terms(), has_change);
+}
+
 }  // namespace
 
 Tenure TenureOf(const Fellows& side) {
@@ -66,6 +78,10 @@ bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& 
   return has_left(lister, founder) && !has_left(founder, lister) && absl::c_any_of(founder.members(), has_not_started);
 }
 
+bool HasFalseTenure(const joining::Standing& member, const joining::Standing& other) {
+  return HasFoundedAgain(member, other) || HasForgetfulLeader(member, other);
+}
+
 bool Compete(const joining::Standing& one, const joining::Standing& other) {
   const auto counts_on = [](const joining::Standing& lister, const joining::Standing& process) {
     // Two clusters with the same flags have the same member ids. So a shared id counts only if `process` runs an older
@@ -91,8 +107,8 @@ const joining::Standing* ElderRival(const joining::Standing& own, const Survey& 
     if (!ClaimsMemberOf(own, theirs) && !ClaimsMemberOf(other, ours) && !HasRecoveredFrom(own, other) &&
         !HasRecoveredFrom(other, own))
       continue;
-    if (HasFoundedAgain(other, own)) continue;
-    if (HasFoundedAgain(own, other)) return &other;
+    if (HasFalseTenure(other, own)) continue;
+    if (HasFalseTenure(own, other)) return &other;
     // Both sides compare the same numbers, so wrong clocks can change which side yields, but cannot make both yield.
     if (TenureOf(theirs).since < TenureOf(ours).since) return &other;
   }

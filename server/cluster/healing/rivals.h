@@ -22,6 +22,10 @@ Tenure TenureOf(const Fellows& side);
 // that, so it outranks no majority, however long it has served.
 bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& lister);
 
+// Returns true if the side of `member` yields to that of `other`, however long it has served: it has founded the
+// cluster again, or its leader has evidently been set back with its memory.
+bool HasFalseTenure(const joining::Standing& member, const joining::Standing& other);
+
 // Returns false if `other` is of a cluster that only has the same id, because old flags have been used again at retired
 // addresses.
 bool Compete(const joining::Standing& one, const joining::Standing& other);

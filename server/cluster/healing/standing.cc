@@ -86,7 +86,7 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   if (record.has_recovery()) *standing->mutable_recovery() = record.recovery();
   *standing->mutable_known_urls() = record.known_urls();
   *standing->mutable_served_without() = record.served_without();
-  standing->set_start_without_archive(record.start_without_archive());
+  standing->set_start_without_evidence(record.start_without_evidence());
   for (const uint64_t former : record.former_foundings()) {
     if (former != standing->founding_id() && !absl::c_linear_search(standing->former_foundings(), former))
       standing->add_former_foundings(former);
@@ -390,13 +390,24 @@ bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const 
          (member.log() != Standing::SOUND && has_had_more);
 }
 
-// Returns true if a serving member has been started without its --archive-dir since `copy` was made.
+// Returns true if a serving member has been started without its --archive-dir or its note since `copy` was made.
 bool Fellows::HaveGoneBackOnPurpose(const Standing& copy) const {
   return Newest([&copy](const Standing& member) {
            const auto listed =
                std::ranges::find(copy.members(), member.directory_id(), &Standing::Member::directory_id);
            return member.has_leader() && listed != copy.members().end() &&
-                  member.start_without_archive() > listed->starts();
+                  member.start_without_evidence() > listed->starts();
+         }) != nullptr;
+}
+
+// Returns true if a member has committed another entry in the place of one that `copy` has forgotten. Members that have
+// joined since do not count, because they cannot say whether that was on purpose.
+bool Fellows::HaveOverwritten(const Standing& copy) const {
+  const raft::EntryId forgotten{raft::Term(copy.forgotten_term()), raft::Index(copy.forgotten_index())};
+  return copy.forgotten_term() != 0 &&
+         Newest([&](const Standing& member) {
+           return std::ranges::count(copy.members(), member.directory_id(), &Standing::Member::directory_id) > 0 &&
+                  RulesOut(member.ancestry(), forgotten, copy.forgotten_leader(), absl::InfiniteFuture());
          }) != nullptr;
 }
 
@@ -409,7 +420,8 @@ const Standing* Fellows::ProofOfGoingBack() const {
   return Newest([this, best, serves, held = LastValidIndex(*best)](const Standing& member) {
     if (!member.is_set_back() || HaveGoneBackOnPurpose(member)) return false;
     if (&member == best) return member.forgotten_index() > 0 || member.has_missed_rollback();
-    const bool has_had_more = member.forgotten_index() > held || (member.has_missed_rollback() && !serves);
+    const bool has_had_more =
+        member.forgotten_index() > held || HaveOverwritten(member) || (member.has_missed_rollback() && !serves);
     // A rollback since the copy was made explains a shorter log.
     return has_had_more && best->rollback_index() <= member.last_index();
   });
@@ -472,6 +484,9 @@ const Standing* Fellows::NewestFormerMember(const Standing& member) const {
 }
 
 const Standing* Fellows::Unsettled() const {
+  // A wrong volume can make a member seem forked, and a real fork's longer side may be the unreadable one.
+  const auto unread = std::ranges::find(forked_, Standing::UNREADABLE, &Standing::state);
+  if (unread != forked_.end()) return *unread;
   return Newest([this](const Standing& member) {
     return member.state() == Standing::UNREADABLE || HidesLog(member) || !DonorsFor(member).empty();
   });

@@ -141,6 +141,7 @@ class Fellows {
   bool MayExplainLoss() const;
   bool HaveGoneOnWithout(const joining::Standing& archivist) const;
   bool HaveGoneBackOnPurpose(const joining::Standing& copy) const;
+  bool HaveOverwritten(const joining::Standing& copy) const;
   bool MayTestify(const joining::Standing& member) const;
   bool MayLeadToMore(const joining::Standing& member, const joining::Standing& best) const;
   const joining::Standing* BestVoter() const;

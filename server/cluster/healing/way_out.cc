@@ -105,8 +105,8 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
         "cluster, so later start them only one by one beside this one";
   }
   for (const joining::Standing* const member : fellows.forked())
-    absl::StrAppend(&loss, "; it also passes over the writes that only ", member->name(), " holds, up to its entry ",
-                    member->last_index());
+    absl::StrAppend(&loss, "; it also passes over the writes that only ", member->name(), " holds",
+                    member->last_index() != 0 ? absl::StrCat(", up to its entry ", member->last_index()) : "");
   for (const joining::Standing* const member : fellows.all()) {
     if (member->state() == joining::Standing::DOUBTFUL && CanAcceptLoss(*member))
       absl::StrAppend(&loss, "; keys in the damaged files of ", member->name(), " cannot be read there");
@@ -330,19 +330,22 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
         "stop them or block those addresses, and ask again";
   } else if (const joining::Standing* const unsettled = MemberToMend(fellows); unsettled != nullptr) {
     way.member = *unsettled;
-    way.advice = absl::StrCat(
-        HowToSettle(*unsettled),
-        ", which loses nothing. If that is impossible, stop that member; the next step then passes over the writes "
-        "that only it holds, unless you restore with its log (--with-log)",
-        fellows.Newest(HasToken) == nullptr ? ". If no other member is left, its log says how to go on with older files"
-                                            : "");
+    way.advice = absl::StrCat(HowToSettle(*unsettled), ", which loses nothing",
+                              unsettled->state() == joining::Standing::UNREADABLE && unsettled->directory_of().empty()
+                                  ? " unless that log says so"
+                                  : "",
+                              ". If that is impossible, stop that member; the next step then passes over the writes "
+                              "that only it holds, unless you restore with its log (--with-log)",
+                              fellows.Newest(HasToken) == nullptr
+                                  ? ". If no other member is left, its log says how to go on with older files"
+                                  : "");
   } else {
     WeighLosses(fellows, survey, token_file, &way);
     if (fellows.Newest(MayWaitForArchive) != nullptr) {
       way.advice =
-          "if only a rehearsal has written the archive's later files, stop it, and start the members once without "
-          "--archive-dir and any --archive-recipient, which gives its writes up. If the cluster has moved, start it at "
-          "its new place, and disable these members. Otherwise " +
+          "if only a rehearsal or a start without the volumes has written the archive's later files, stop that, and "
+          "start the members once without --archive-dir and any --archive-recipient, which gives its writes up. If the "
+          "cluster has moved, start it at its new place, and disable these members. Otherwise " +
           way.advice;
     }
     if (!way.former_member.empty()) {

@@ -13,6 +13,7 @@
 #include "absl/time/time.h"
 #include "base/clock.h"
 #include "raft/node.h"
+#include "server/cluster/peer/live_ancestry.h"
 #include "server/cluster/proposer.h"
 #include "server/transport/net/tls_source.h"
 #include "storage/state/state_store.h"
@@ -36,8 +37,9 @@ class IntegrityPeers {
 };
 
 // Over gRPC on the peer port. `tls` is for URLs that ask for it; may be null.
-std::unique_ptr<IntegrityPeers> DialIntegrityPeers(const storage::StateStore* store, std::shared_ptr<TlsSource> tls,
-                                                   absl::Duration election_timeout);
+std::unique_ptr<IntegrityPeers> DialIntegrityPeers(const storage::StateStore* store,
+                                                   std::shared_ptr<const LiveAncestry> ancestry,
+                                                   std::shared_ptr<TlsSource> tls, absl::Duration election_timeout);
 
 // Thread-safe.
 class IntegrityChecker {

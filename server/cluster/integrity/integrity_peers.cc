@@ -21,14 +21,16 @@ constexpr absl::Duration kHistoryTimeout = absl::Seconds(30);  // A peer reads i
 
 class DialledPeers final : public IntegrityPeers {
  public:
-  DialledPeers(const storage::StateStore* store, std::shared_ptr<TlsSource> tls, absl::Duration election_timeout)
-      : store_(*store), tls_(std::move(tls)), election_timeout_(election_timeout) {}
+  DialledPeers(const storage::StateStore* store, std::shared_ptr<const LiveAncestry> ancestry,
+               std::shared_ptr<TlsSource> tls, absl::Duration election_timeout)
+      : store_(*store), ancestry_(std::move(ancestry)), tls_(std::move(tls)), election_timeout_(election_timeout) {}
 
   absl::StatusOr<std::vector<storage::HashSample>> StateHashes(const storage::MemberRecord& peer) override {
     KEEL_ASSIGN_OR_RETURN(RpcChannel * channel, ChannelTo(peer));
     integrity::StateHashesRequest request;
     request.set_cluster_id(store_.cluster_id());
     request.set_founding_id(store_.beginning());
+    request.set_ancestry(ancestry_->Get().SerializeAsString());
     KEEL_ASSIGN_OR_RETURN(const auto response,
                           calls_.AskAndWait<integrity::StateHashesResponse>(
                               channel, "/keel.integrity.Integrity/StateHashes", request,
@@ -43,6 +45,7 @@ class DialledPeers final : public IntegrityPeers {
     integrity::HistoryHashRequest request;
     request.set_cluster_id(store_.cluster_id());
     request.set_founding_id(store_.beginning());
+    request.set_ancestry(ancestry_->Get().SerializeAsString());
     request.set_revision(revision);
     KEEL_ASSIGN_OR_RETURN(const auto response,
                           calls_.AskAndWait<integrity::HistoryHashResponse>(
@@ -78,6 +81,7 @@ class DialledPeers final : public IntegrityPeers {
   }
 
   const storage::StateStore& store_;
+  const std::shared_ptr<const LiveAncestry> ancestry_;
   const std::shared_ptr<TlsSource> tls_;
   const absl::Duration election_timeout_;
   ClientIo io_{"hash-io"};
@@ -87,9 +91,10 @@ class DialledPeers final : public IntegrityPeers {
 
 }  // namespace
 
-std::unique_ptr<IntegrityPeers> DialIntegrityPeers(const storage::StateStore* store, std::shared_ptr<TlsSource> tls,
-                                                   absl::Duration election_timeout) {
-  return std::make_unique<DialledPeers>(store, std::move(tls), election_timeout);
+std::unique_ptr<IntegrityPeers> DialIntegrityPeers(const storage::StateStore* store,
+                                                   std::shared_ptr<const LiveAncestry> ancestry,
+                                                   std::shared_ptr<TlsSource> tls, absl::Duration election_timeout) {
+  return std::make_unique<DialledPeers>(store, std::move(ancestry), std::move(tls), election_timeout);
 }
 
 }  // namespace keel::server

@@ -16,7 +16,8 @@ void IntegrityService::AddTo(RpcMethods* methods) {
   AddPeerMethod<StateHashesRequest, StateHashesResponse>(
       methods, kIntegrity, "StateHashes",
       [this](const StateHashesRequest& request, absl::Time, const PeerAnswer<StateHashesResponse>& answer) {
-        const absl::Status status = CheckCaller(request, cluster_id_, store_.beginning());
+        absl::Status status = CheckCaller(request, cluster_id_, store_.beginning());
+        if (status.ok()) status = check_side_(request.ancestry());
         if (!status.ok()) return answer(status);
         StateHashesResponse response;
         for (const storage::HashSample& sample : store_.hash_samples()) {
@@ -29,7 +30,8 @@ void IntegrityService::AddTo(RpcMethods* methods) {
   AddPeerMethod<HistoryHashRequest, HistoryHashResponse>(
       methods, kIntegrity, "HistoryHash",
       [this](const HistoryHashRequest& request, absl::Time, const PeerAnswer<HistoryHashResponse>& answer) {
-        const absl::Status status = CheckCaller(request, cluster_id_, store_.beginning());
+        absl::Status status = CheckCaller(request, cluster_id_, store_.beginning());
+        if (status.ok()) status = check_side_(request.ancestry());
         if (!status.ok()) return answer(status);
         worker_.Run([this, revision = request.revision(), answer] {
           const auto hash = store_.HashKv(storage::Revision(revision));

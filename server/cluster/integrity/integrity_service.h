@@ -1,6 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
 
 #include "base/run_queue.h"
 #include "server/transport/rpc/rpc_methods.h"
@@ -11,9 +14,12 @@ namespace keel::server {
 // Tells peers the hashes of this member's state. Thread-safe.
 class IntegrityService {
  public:
+  // Refuses a caller by its encoded ancestry.
+  using SideCheck = std::function<absl::Status(const std::string& ancestry)>;
+
   // The store outlives it.
-  IntegrityService(uint64_t cluster_id, const storage::StateStore* store)
-      : cluster_id_(cluster_id), store_(*store), worker_("peer-hashes") {}
+  IntegrityService(uint64_t cluster_id, const storage::StateStore* store, SideCheck check_side)
+      : cluster_id_(cluster_id), store_(*store), check_side_(std::move(check_side)), worker_("peer-hashes") {}
 
   // Outlives them.
   void AddTo(RpcMethods* methods);
@@ -21,6 +27,7 @@ class IntegrityService {
  private:
   const uint64_t cluster_id_;
   const storage::StateStore& store_;
+  const SideCheck check_side_;
   RunQueue worker_;  // Reads the whole history, one call after the other.
 };
 

@@ -1,6 +1,7 @@
 #include "server/cluster/peer/ancestry.h"
 
 #include <algorithm>
+#include "server/cluster/peer/marks.h"
 
 namespace keel::server {
 namespace {
@@ -60,11 +61,25 @@ raft::EntryId EndOf(const Ancestry& ancestry) {
   return {raft::Term(ancestry.terms().rbegin()->term()), raft::Index(ancestry.terms().rbegin()->last_index())};
 }
 
+uint64_t LeaderOf(const Ancestry& ancestry, uint64_t term) {
+  const auto found = std::ranges::lower_bound(ancestry.terms(), term, {}, &Ancestry::Term::term);
+  return found != ancestry.terms().end() && found->term() == term ? found->leader_process() : 0;
+}
+
 void RecallCommit(const Ancestry& ancestry, raft::InitialState* initial) {
   const raft::EntryId end = EndOf(ancestry);
   if (end.index <= initial->last && !initial->hard_state.abstains &&
       EndOf(AncestryOfLog(initial->term_runs, end.index)) == end)
     initial->hard_state.commit = std::max(initial->hard_state.commit, end.index);
+}
+
+Ancestry::Term TermOf(raft::EntryId entry, uint64_t leader_process) {
+  Ancestry::Term term;
+  term.set_term(entry.term.value());
+  term.set_first_index(entry.index.value());
+  term.set_last_index(entry.index.value());
+  term.set_leader_process(leader_process);
+  return term;
 }
 
 void ExtendAncestry(const Ancestry::Term& term, Ancestry* ancestry) {
@@ -81,15 +96,14 @@ void ExtendAncestry(const Ancestry::Term& term, Ancestry* ancestry) {
   if (term.leader_process() != 0) known.set_leader_process(term.leader_process());
   if (term.began_at() != 0 && (known.began_at() == 0 || term.began_at() < known.began_at()))
     known.set_began_at(term.began_at());
-  if (terms.size() <= kAncestryTermsMax) return;
-  terms.DeleteSubrange(0, terms.size() - kAncestryTermsMax);
-  ancestry->set_is_truncated(true);
+  KeepNewestTerms(kAncestryTermsMax, ancestry);
 }
 
 Ancestry MergeAncestries(const Ancestry& earlier, const Ancestry& current) {
   if (FindFork(earlier, current).has_value()) return current;
   Ancestry merged = earlier;
   for (const Ancestry::Term& term : current.terms()) ExtendAncestry(term, &merged);
+  if (current.has_marks()) *merged.mutable_marks() = MergeMarks(earlier.marks(), current.marks());
   if (current.is_truncated()) merged.set_is_truncated(true);
   return merged;
 }
@@ -99,20 +113,33 @@ void CutAncestry(uint64_t last_index, Ancestry* ancestry) {
   while (!terms.empty() && terms.rbegin()->first_index() > last_index) terms.RemoveLast();
   if (terms.empty()) return ancestry->Clear();
   terms.rbegin()->set_last_index(std::min(terms.rbegin()->last_index(), last_index));
+  if (ancestry->has_marks()) CutMarks(last_index, ancestry->mutable_marks());
+}
+
+void KeepNewestTerms(int count, Ancestry* ancestry) {
+  if (ancestry->terms_size() <= count) return;
+  ancestry->mutable_terms()->DeleteSubrange(0, ancestry->terms_size() - count);
+  ancestry->set_is_truncated(true);
+}
+
+uint64_t KeptIndex(const joining::Rollback& rollback, const Ancestry& ancestry) {
+  uint64_t forced_index = UINT64_MAX;  // A recovery removes the other members in a term without a leader.
+  for (const Ancestry::Term& term : ancestry.terms()) {
+    if (term.first_index() <= rollback.index() && rollback.index() <= term.last_index())
+      return std::min(forced_index, term.first_index()) - 1;
+    forced_index = term.began_at() == 0 ? term.first_index() : UINT64_MAX;
+  }
+  return 0;
 }
 
 std::optional<uint64_t> FindFork(const Ancestry& a, const Ancestry& b) {
-  std::optional<uint64_t> fork;
+  std::optional<uint64_t> fork = FindFork(a.marks(), b.marks());
   for (const Ancestry::Term& term : a.terms()) fork = LowerFork(fork, FindConflict(term, b));
   return fork;
 }
 
 bool RulesOut(const Ancestry& ancestry, raft::EntryId entry, uint64_t leader_process, absl::Time committed_by) {
-  Ancestry::Term term;
-  term.set_term(entry.term.value());
-  term.set_first_index(entry.index.value());
-  term.set_last_index(entry.index.value());
-  term.set_leader_process(leader_process);
+  const Ancestry::Term term = TermOf(entry, leader_process);
   const auto began_later = [&](const Ancestry::Term& each) {
     if (leader_process != 0 && each.leader_process() != 0) return false;
     return each.term() == term.term() && absl::FromUnixMicros(each.began_at()) > committed_by;

@@ -3,7 +3,7 @@
 // An ancestry lists the committed entries that a member knows of, term by term. Raft keeps the ancestries of one
 // founding in agreement, unless a majority forgets entries, as older copies of its directories do. The log has then
 // forked. Raft alone can miss that, because both sides may use the same term, and because a snapshot is compared with
-// nothing. These functions do no I/O.
+// nothing. Marks (marks.h) tell the sides apart where even the leader is the same. These functions do no I/O.
 
 #include <cstdint>
 #include <optional>
@@ -23,8 +23,14 @@ joining::Ancestry AncestryOfLog(std::span<const raft::TermRun> runs, raft::Index
 // Returns the last entry that is known to be committed, or zeroes.
 raft::EntryId EndOf(const joining::Ancestry& ancestry);
 
+// Returns the process that has led the term, or zero if that is unknown.
+uint64_t LeaderOf(const joining::Ancestry& ancestry, uint64_t term);
+
 // Raises the commit index to the ancestry's end if the log has that entry, so that Raft lets no leader replace it.
 void RecallCommit(const joining::Ancestry& ancestry, raft::InitialState* initial);
+
+// Returns what one committed entry says about its term.
+joining::Ancestry::Term TermOf(raft::EntryId entry, uint64_t leader_process);
 
 // Adds committed entries. If the ancestry disagrees, the member's data has been replaced, and only they count.
 void ExtendAncestry(const joining::Ancestry::Term& term, joining::Ancestry* ancestry);
@@ -34,6 +40,11 @@ joining::Ancestry MergeAncestries(const joining::Ancestry& earlier, const joinin
 
 // Drops what the ancestry says of the entries after `last_index`.
 void CutAncestry(uint64_t last_index, joining::Ancestry* ancestry);
+
+void KeepNewestTerms(int count, joining::Ancestry* ancestry);
+
+// Returns the last entry from before the outage that the rollback has ended, or zero if the ancestry does not reach it.
+uint64_t KeptIndex(const joining::Rollback& rollback, const joining::Ancestry& ancestry);
 
 // Returns the lowest index at which the two are known to have different entries, or nullopt.
 std::optional<uint64_t> FindFork(const joining::Ancestry& a, const joining::Ancestry& b);

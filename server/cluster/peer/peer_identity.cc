@@ -200,9 +200,11 @@ PeerIdentity::Verdict PeerIdentity::JudgeLocked(const raftpb::PeerHello& hello) 
                         "restore all members from the same backup (docs/operations.md, \"Founding\")",
                         hello.from(), hello.beginning(), self_.id.value(), beginning_));
   }
-  // Either side may be the one to keep, so this refusal ends nobody, not even one whom this side has removed.
-  if (joining::Ancestry theirs;
-      theirs.ParseFromString(hello.ancestry()) && MayHaveForked(self_.ancestry->Get(), theirs)) {
+  // Either side may be the one to keep, so this refusal ends no caller, not even one whom this side has removed.
+  joining::Ancestry theirs;
+  if (!theirs.ParseFromString(hello.ancestry())) theirs.Clear();
+  const bool is_later = self_.check_later_side && hello.membership_index() > membership_index_;
+  if ((is_later && !self_.check_later_side(theirs).ok()) || MayHaveForked(self_.ancestry->Get(), theirs)) {
     return Refuse(PeerAck::STRANGER,
                   absl::StrFormat("the logs of members %x and %x have forked, or are too far apart to tell; run "
                                   "`keelctl doctor`",

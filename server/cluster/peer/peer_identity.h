@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -63,6 +64,8 @@ struct PeerSelf {
   bool is_admitted = true;                  // If false, the member neither calls nor accepts anybody until Admit().
   bool abstains = false;                    // The member knows that its log is shorter than it was.
   std::shared_ptr<LiveAncestry> ancestry = std::make_shared<LiveAncestry>();
+  // This gets the ancestry of a caller with a later membership, and may refuse it. It must not block.
+  std::function<absl::Status(const joining::Ancestry&)> check_later_side = nullptr;
 };
 
 // The last process of a peer that this member has accepted.

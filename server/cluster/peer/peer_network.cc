@@ -47,7 +47,8 @@ PeerSelf SelfOf(const PeerNetworkOptions& options) {
           .former_beginning = options.former_beginning,
           .is_admitted = options.is_admitted,
           .abstains = options.abstains,
-                   .ancestry = options.ancestry};
+          .ancestry = options.ancestry,
+          .check_later_side = options.check_later_side};
 }
 
 absl::Status Check(const PeerNetworkOptions& options) {

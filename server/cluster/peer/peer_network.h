@@ -83,6 +83,7 @@ struct PeerNetworkOptions {
   bool abstains = false;                    // See PeerSelf.
   std::vector<PeerStart> seen;              // SeenStarts() of the last process.
   std::shared_ptr<LiveAncestry> ancestry = std::make_shared<LiveAncestry>();
+  std::function<absl::Status(const joining::Ancestry&)> check_later_side;  // See PeerSelf.
 };
 
 struct PeerCounters {

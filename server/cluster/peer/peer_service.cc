@@ -270,6 +270,7 @@ absl::Status PeerService::ReadFrame(const raftpb::PeerHello& hello, Traffic* tra
     traffic->refused.fetch_add(1, std::memory_order_relaxed);
     first_error.Update(message.status());
   }
+  if (!messages->empty()) identity_.own().ancestry->NoteHeard(from);
   return first_error;
 }
 

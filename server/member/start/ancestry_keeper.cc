@@ -24,6 +24,25 @@ std::string EncodeApplied(const joining::Ancestry::Term& term, const storage::Me
   return bytes;
 }
 
+std::string EncodeMarks(const joining::Marks& marks) {
+  const std::string encoded = marks.SerializeAsString();
+  std::string bytes;
+  AppendLittleEndian32(static_cast<uint32_t>(encoded.size()), &bytes);
+  AppendLittleEndian32(Crc32c(encoded), &bytes);
+  return bytes + encoded;
+}
+
+// A crash can tear the marks, which are then left out.
+joining::Marks DecodeMarks(std::string_view bytes) {
+  constexpr size_t kHeadBytes = 2 * sizeof(uint32_t);
+  joining::Marks marks;
+  const bool is_sound =
+      bytes.size() >= kHeadBytes &&
+      marks.ParseFromString(std::string(bytes.substr(kHeadBytes, ReadLittleEndian32(bytes.data())))) &&
+      bytes.starts_with(EncodeMarks(marks));
+  return is_sound ? marks : joining::Marks();
+}
+
 }  // namespace
 
 absl::StatusOr<joining::Ancestry> ReadAppliedFile(const std::string& data_dir,
@@ -40,12 +59,17 @@ absl::StatusOr<joining::Ancestry> ReadAppliedFile(const std::string& data_dir,
   term.set_first_index(field(1));
   term.set_last_index(field(2));
   term.set_leader_process(field(3));
-  return bytes->starts_with(EncodeApplied(term, identity)) ? ancestry : joining::Ancestry();
+  const std::string record = EncodeApplied(term, identity);
+  if (!bytes->starts_with(record)) return joining::Ancestry();
+  *ancestry.mutable_marks() = DecodeMarks(std::string_view(*bytes).substr(record.size()));
+  return ancestry;
 }
 
-void AncestryKeeper::NoteCommitted(raft::Index first, raft::EntryId last) {
-  data_.ancestry->NoteCommitted(first, last);
+absl::Status AncestryKeeper::NoteCommitted(raft::Index first, raft::EntryId last,
+                                           std::span<const raft::Entry> entries) {
+  absl::Status noted = data_.ancestry->NoteCommitted(first, last, entries);
   if (is_idle_.exchange(false)) job_.Wake();
+  return noted;
 }
 
 void AncestryKeeper::Stop() {
@@ -88,13 +112,13 @@ absl::Duration AncestryKeeper::KeepAncestry() {
   return is_news ? kAppliedWritePause : next_sync_ - now;
 }
 
-// The record lies within one sector, so overwriting it is atomic in a crash.
+// The term's record lies within one sector, so overwriting it is atomic in a crash.
 absl::Status AncestryKeeper::Write(const joining::Ancestry::Term& newest) {
   if (file_ == nullptr) {
     KEEL_ASSIGN_OR_RETURN(file_,
                           storage::VolumePin::OpenOrCreate(data_.data_dir->path() + "/" + storage::kAppliedName));
   }
-  KEEL_RETURN_IF_ERROR(file_->Write(0, EncodeApplied(newest, data_.identity)));
+  KEEL_RETURN_IF_ERROR(file_->Write(0, EncodeApplied(newest, data_.identity) + EncodeMarks(data_.ancestry->marks())));
   written_ = {raft::Term(newest.term()), raft::Index(newest.last_index())};
   return absl::OkStatus();
 }

@@ -1,7 +1,8 @@
 #pragma once
 
 // The log records a commit only with the next entry, so after a crash a member could take its last write for one that
-// a leader may replace. The file APPLIED (storage/README.md) therefore has the newest term of the member's ancestry.
+// a leader may replace. The file APPLIED (storage/README.md) therefore has the newest term of the member's ancestry,
+// and its marks.
 
 #include <atomic>
 #include <memory>
@@ -22,7 +23,7 @@ class AncestryKeeper {
   explicit AncestryKeeper(const Bootstrapped* data) : data_(*data) { job_.Start(Job::kUntilWoken); }
 
   // As in LiveAncestry. It does not block.
-  void NoteCommitted(raft::Index first, raft::EntryId last);
+  absl::Status NoteCommitted(raft::Index first, raft::EntryId last, std::span<const raft::Entry> entries);
   void Stop();
 
  private:

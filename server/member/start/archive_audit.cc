@@ -43,6 +43,11 @@ absl::StatusOr<archive::Catalog> ScanAndNote(const std::string& place, const Pau
     KEEL_ASSIGN_OR_RETURN(catalog.losses, ListLossNotes(dir));
   } else {
     KEEL_ASSIGN_OR_RETURN(catalog, ScanForPauses(dir, check.pauses()));
+    // A few headers show that there is a loss, but only all of them show where it ends.
+    if (check.ShowsNewLoss(catalog)) {
+      KEEL_ASSIGN_OR_RETURN(catalog,
+                            ScanArchive(dir, [](const archive::FileName&) { return archive::Checked::kHeader; }));
+    }
   }
   for (const archive::LossNote& note : check.MissingNotes(catalog)) {
     KEEL_RETURN_IF_ERROR(WriteLossNote(dir, note));
@@ -174,7 +179,8 @@ void ArchiveAudit::EndLook() {
     has_news = has_news && is_saved;
     seeks_only_notes_ =
         is_saved && !has_news && !has_paused_since && archive::Location(config_.archive_dir).is_bucket();
-    is_held_ = HasOpenLoss(look->catalog->losses, look->check.cluster_id());
+    if (!is_held_.exchange(HasOpenLoss(look->catalog->losses, look->check.cluster_id())) && is_held_)
+      KEEL_LOG_WARN("the archive has a note of lost writes, so no file expires; see `keelctl archive status`");
   }
   const absl::Time now = Clock::Real().Now();
   const absl::Duration rest =
@@ -186,7 +192,7 @@ void ArchiveAudit::EndLook() {
 PauseCheck ArchiveAudit::CheckOf(const joining::Record& record) const {
   PauseCheck::Member member{.origin = {data_.identity.cluster_id, data_.identity.directory_id},
                             .ancestry = data_.ancestry->Get(),
-                            .rollback = LayoutOf(*data_.store).rollback(),
+                            .consents = ConsentsOf(LayoutOf(*data_.store)),
                             .has_static_flags = config_.join.empty()};
   for (const storage::MemberRecord& each : data_.store->members())
     member.origin.member_directories.push_back(each.directory.id);

@@ -229,7 +229,8 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
                              config_.has_run,
                              member_->identity.name,
                              has_older_state_,
-                             replaces_parts_};
+                             replaces_parts_,
+                             member_->store != nullptr ? member_->store->beginning() : 0};
   if (note.has_value() && !advice.has_value()) {
     if (const std::optional<WrongVolume> wrong = FindWrongVolume(config_, *note, found); wrong.has_value()) {
       advice = wrong->advice;
@@ -477,6 +478,7 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
     if (!has_current_log) {
       own.set_forgotten_index(note->applied_index);
       own.set_forgotten_term(note->applied_term);
+      own.set_forgotten_leader(note->applied_leader);
     }
   }
   own.set_synced_index(std::max(own.synced_index(), note->applied_index));
@@ -604,11 +606,12 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
         record.set_started_at(now);
         RepeatIdentity(member_->identity, &record);
         NotePlace(config_, &record);
-        if (record.has_archive_dir() && config_.archive_dir.empty()) record.set_start_without_archive(record.start());
+        if ((record.has_archive_dir() && config_.archive_dir.empty()) || HasRemovedNote(config_))
+          record.set_start_without_evidence(record.start());
         record.set_has_archive_dir(!config_.archive_dir.empty());
       })
       .IgnoreError();
-  if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record().started_at());
+  if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record());
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
 }

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 #include "absl/time/clock.h"
+#include "raft/divergence.h"
 #include "server/cluster/healing/known_urls.h"
 #include "server/cluster/healing/turns.h"
 #include "server/cluster/joining/layout.h"
@@ -19,6 +20,7 @@ constexpr absl::Duration kSurveyIntervalAlone = absl::Seconds(10);
 constexpr absl::Duration kSurveyIntervalForRivals = absl::Seconds(3);
 constexpr absl::Duration kFormerUrlsInterval = absl::Seconds(30);
 constexpr absl::Duration kVolumeNoteInterval = absl::Seconds(5);
+constexpr absl::Duration kLeaderTestInterval = absl::Seconds(5);
 
 }  // namespace
 
@@ -92,7 +94,7 @@ void Lookout::Stop() {
   const bool has_leader = parts_.member->node->leader() != raft::kNobody;
   NoteLeader(has_leader);
   if (has_leader) NoteAbsentMembers(Clock::Real().Now());
-  NoteProgress(config_, data_.identity, *data_.store);
+  NoteProgress(config_, data_.identity, *data_.store, data_.ancestry->Get());
 }
 
 void Lookout::Serve(const joining::Request& request, absl::Time deadline,
@@ -109,6 +111,29 @@ void Lookout::Serve(const joining::Request& request, absl::Time deadline,
     standing.set_granted_id(*id);
     answer(std::move(standing));
   });
+}
+
+absl::Status Lookout::CheckSide(const std::string& ancestry) const {
+  joining::Ancestry theirs;
+  if (!theirs.ParseFromString(ancestry) || !FindFork(data_.ancestry->Get(), theirs).has_value())
+    return absl::OkStatus();
+  has_refused_ = true;
+  return absl::FailedPreconditionError("the logs of the two members have forked; run `keelctl doctor`");
+}
+
+absl::Status Lookout::CheckLaterSide(const joining::Ancestry& theirs) const {
+  // The refusal must last until the member has stopped, or a leader's snapshot could still replace its state.
+  if (has_forgotten_) return raft::DivergedError();
+  if (!is_running_) return absl::OkStatus();
+  // A follower may commit an entry before this member's published status shows that entry.
+  const raft::Index sent = std::max(parts_.member->node->status().core.last.index, parts_.member->node->commit_bound());
+  const auto is_forgotten = [this, sent](const joining::Ancestry::Term& term) {
+    return term.leader_process() == data_.process && term.last_index() > sent.value();
+  };
+  if (std::ranges::none_of(theirs.terms(), is_forgotten)) return absl::OkStatus();
+  has_forgotten_ = true;
+  parts_.repairer->OnFailure(raft::DivergedError());
+  return raft::DivergedError();
 }
 
 joining::Standing Lookout::DescribeData() const {
@@ -175,7 +200,7 @@ absl::Duration Lookout::Step() {
   RefusedId();  // The record ends even if nobody reads the metric while the member is back.
   if (std::exchange(noted_milestone_, milestone) != milestone || now - noted_at_ >= kVolumeNoteInterval) {
     noted_at_ = now;
-    NoteProgress(config_, data_.identity, *data_.store);
+    NoteProgress(config_, data_.identity, *data_.store, data_.ancestry->Get());
   }
   if (now >= next_look_at_former_urls_) {
     next_look_at_former_urls_ = now + kFormerUrlsInterval;
@@ -185,6 +210,7 @@ absl::Duration Lookout::Step() {
     led_at_ = now;
     NoteLeader(true);
     NoteAbsentMembers(now);
+    TestLeader(now);
     inquiry_.Rest();
     if (now - surveyed_at_ <= SurveyInterval()) return kLookoutPoll;
   }
@@ -192,6 +218,7 @@ absl::Duration Lookout::Step() {
   has_refused_ = false;
   const auto current = [this] {
     Situation situation{.own = DescribeData(), .has_served = parts_.member->HasCaughtUp()};
+    situation.leader_id = parts_.member->node->leader().value();
     inquiry_.Complete(data_.join_file->record(), led_at_, &situation);
     return situation;
   };
@@ -211,6 +238,7 @@ absl::Duration Lookout::Step() {
   if (const joining::Standing* const leader = fellows.Newest(&joining::Standing::leads);
       leader != nullptr && situation.own.has_leader() && SeeksLeaderProcess())
     data_.ancestry->Inherit(leader->ancestry());
+  for (const joining::Standing* const other : fellows.all()) data_.ancestry->InheritMarks(other->ancestry().marks());
   // An older version lends no state, but as a leader it replaces a damaged one together with the log.
   const bool is_replaceable = !parts_.repairer->lacks_state() && fellows.Newest(IsOlderVersion) != nullptr;
   parts_.repairer->set_has_donor(needs_donor && (is_replaceable || !fellows.DonorsFor(situation.own).empty()));
@@ -235,8 +263,11 @@ absl::Duration Lookout::SurveyInterval() const {
       SeeksLeaderProcess())
     return 2 * kLookoutPoll;
   const raft::Membership membership = parts_.member->node->status().core.membership;
-  if (std::ranges::any_of(membership.voters, [this](raft::MemberId id) { return !IsConnected(id.value()); }))
-    return kSurveyIntervalForRivals;
+  // Only its feeder may have the marks that an absent observer will be compared with.
+  for (const auto* const ids : {&membership.voters, &membership.learners, &membership.observers}) {
+    if (std::ranges::any_of(*ids, [this](raft::MemberId id) { return !IsConnected(id.value()); }))
+      return kSurveyIntervalForRivals;
+  }
   if (parts_.network->connected() > 0) return absl::InfiniteDuration();
   // After a recovery, the members that were given up may serve on, and do not call one that they have removed or that
   // has moved.
@@ -291,6 +322,14 @@ void Lookout::NoteAbsentMembers(absl::Time now) {
     record.mutable_served_without()->Assign(absent.begin(), absent.end());
   };
   data_.join_file->Update(note).IgnoreError();
+}
+
+// Raft refuses a read index that lacks this member's entries. Without clients, a follower would not learn in time that
+// its leader was set back with its memory.
+void Lookout::TestLeader(absl::Time now) {
+  if (now < next_test_of_leader_ || !parts_.member->HasCaughtUp()) return;
+  next_test_of_leader_ = now + kLeaderTestInterval;
+  parts_.member->AwaitCurrent(parts_.member->clock->Now() + kLeaderTestInterval, [](const absl::Status&) {});
 }
 
 // The look is anonymous, and stops neither side: the retired hosts may have started first.

@@ -42,6 +42,13 @@ class Lookout {
   // Restarts the member, which joins anew once it finds a leader.
   void Rejoin(const std::string& reason) const;
 
+  // Fails if a peer's encoded ancestry has forked from this member's, which then makes a survey.
+  absl::Status CheckSide(const std::string& ancestry) const;
+  // Stops this member if `theirs` has entries that this process has sent as a leader, and no longer has. The process
+  // was then resumed from a snapshot of its memory. `theirs` comes from a caller with a later membership, so the
+  // earlier voters may have formed a second majority, and committed entries that no digest shows.
+  absl::Status CheckLaterSide(const joining::Ancestry& theirs) const;
+
   Metrics::Labels advice() const { return inquiry_.advice(); }
 
  private:
@@ -60,6 +67,7 @@ class Lookout {
   void NoteMembers();
   // Keeps Record.served_without up to date. The member has a leader.
   void NoteAbsentMembers(absl::Time now);
+  void TestLeader(absl::Time now);
   void LookForSecondLeader();
   void NoteLeader(bool is_there);
   // Returns true if the leader is an older copy. The member then restarts.
@@ -83,6 +91,7 @@ class Lookout {
   std::atomic<int64_t> serves_since_{0};
   std::atomic<uint64_t> serves_after_{raft::kIndexMax};  // That time holds for the rollback with this index.
   mutable std::atomic<bool> has_refused_{false};         // This member has refused a caller since its last survey.
+  mutable std::atomic<bool> has_forgotten_{false};       // CheckLaterSide() has failed.
   mutable RefusedMember refused_;
   std::atomic<bool> asks_to_leave_{false};  // Only the job sets it.
   absl::Mutex mu_;
@@ -97,6 +106,7 @@ class Lookout {
   bool stands_back_ = false;                     // As in TurnStep.
   bool has_warned_of_flags_ = false;
   absl::Time next_look_at_former_urls_ = absl::InfinitePast();
+  absl::Time next_test_of_leader_ = absl::InfinitePast();
   absl::Time surveyed_at_ = absl::InfinitePast();
   absl::Time rivalled_since_ = absl::InfiniteFuture();
   Job job_{"lookout", [this] { return Step(); }};

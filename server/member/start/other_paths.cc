@@ -84,6 +84,12 @@ void NotePath(const Config& config) {
   WriteCacheFile(PathListOf(config), absl::StrJoin(names, "\n")).IgnoreError();  // The note has logged any failure.
 }
 
+bool HasRemovedNote(const Config& config) {
+  const std::string own = CacheNameOf(config);
+  return std::ranges::count(ReadPathList(config), own) > 0 &&
+         absl::IsNotFound(ReadSmallFile(CachePathOf(own + kVolumeNoteExtension)).status());
+}
+
 uint64_t FindPredecessor(const Config& config, const storage::MemberIdentity& identity) {
   for (const VolumeNote& note : NotesOfPlace(config)) {
     if (note.directory_id == identity.directory_id) return note.predecessor_id;

@@ -16,6 +16,10 @@ namespace keel::server {
 // Adds the member's note to that file. A failure stops nothing.
 void NotePath(const Config& config);
 
+// Returns true if that file names the member's note, but the note is gone. A new host or an older copy of the machine
+// has both or neither, so the operator has removed it.
+bool HasRemovedNote(const Config& config);
+
 // Returns the value of VolumeNote::predecessor_id for this start.
 uint64_t FindPredecessor(const Config& config, const storage::MemberIdentity& identity);
 

@@ -34,6 +34,7 @@ void CompareWithLaterStates(const std::string& state_dir, const std::vector<stor
   if (index > own.forgotten_index()) {
     own.set_forgotten_index(index);
     own.set_forgotten_term(term);
+    own.clear_forgotten_leader();
   }
   own.set_synced_index(std::max(own.synced_index(), index));
   // A damaged member does not vote anyway, and one that is set back has its cause already.

@@ -9,19 +9,11 @@ namespace {
 
 constexpr int kPausesMax = 256;
 
-// Returns the last entry from before the outage that the rollback has ended, or zero if the ancestry does not reach it.
-uint64_t KeptIndex(const joining::Rollback& rollback, const joining::Ancestry& ancestry) {
-  uint64_t forced_index = UINT64_MAX;  // A recovery removes the other members in a term without a leader.
-  for (const joining::Ancestry::Term& term : ancestry.terms()) {
-    if (term.first_index() <= rollback.index() && rollback.index() <= term.last_index())
-      return std::min(forced_index, term.first_index()) - 1;
-    forced_index = term.began_at() == 0 ? term.first_index() : UINT64_MAX;
+// An observer inherits no ancestry from a leader, but has that of the member which has admitted it.
+joining::Ancestry WithSponsors(const joining::Record& record, joining::Ancestry ancestry) {
+  for (const joining::Pause& pause : record.pauses()) {
+    if (pause.has_ancestry()) ancestry = MergeAncestries(pause.ancestry(), ancestry);
   }
-  return 0;
-}
-
-joining::Ancestry KeptAncestry(const joining::Rollback& rollback, joining::Ancestry ancestry) {
-  CutAncestry(KeptIndex(rollback, ancestry), &ancestry);
   return ancestry;
 }
 
@@ -79,25 +71,24 @@ void ForgetPauseOf(const joining::Rollback& rollback, const joining::Ancestry& a
   pauses.erase(std::remove_if(pauses.begin(), pauses.end(), is_outage), pauses.end());
 }
 
-PauseCheck::PauseCheck(const joining::Record& record, Member member) : member_(std::move(member)) {
+PauseCheck::PauseCheck(const joining::Record& record, Member member)
+    : member_(std::move(member)), log_(WithSponsors(record, member_.ancestry), member_.consents) {
   for (const joining::Pause& pause : record.pauses()) {
-    if (pause.has_ancestry()) member_.ancestry = MergeAncestries(pause.ancestry(), member_.ancestry);
     if (pause.has_passed_over()) standing_.push_back(NoteOf(pause.passed_over()));
     absl::Time from = absl::FromUnixMicros(pause.from());
     if (pause.ends_by_joining()) {
-      const absl::Time known_from = FirstElectionAfter(member_.ancestry, absl::UnixEpoch());
+      const absl::Time known_from = FirstElectionAfter(log_.ancestry(), absl::UnixEpoch());
       from = pause.from() != 0 ? std::min(from, known_from) : known_from;
     }
     pauses_.push_back({from, absl::FromUnixMicros(pause.until()),
                        archive::Position{pause.index(), pause.term(), pause.revision()}, pause.held_index(),
                        pause.ends_by_joining()});
   }
-  kept_ = KeptAncestry(member_.rollback, member_.ancestry);
 }
 
 archive::LossNote PauseCheck::NoteOf(const joining::PassedOver& finding) const {
   return {cluster_id(), absl::FromUnixMicros(finding.since()), absl::FromUnixMicros(finding.archived_by()),
-          finding.revision()};
+          finding.revision(), finding.process()};
 }
 
 std::vector<archive::LossNote> PauseCheck::MissingNotes(const archive::Catalog& catalog) const {
@@ -110,18 +101,13 @@ std::vector<archive::LossNote> PauseCheck::MissingNotes(const archive::Catalog& 
 
 void PauseCheck::Confirm(uint64_t index, const joining::Ancestry& ancestry) {
   confirmed_index_ = index;
-  member_.ancestry = MergeAncestries(member_.ancestry, ancestry);
-  kept_ = KeptAncestry(member_.rollback, member_.ancestry);
+  log_ = archive::KnownLog(MergeAncestries(log_.ancestry(), ancestry), member_.consents);
 }
 
 std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Catalog& catalog,
                                                               const archive::Pause& pause) const {
   const auto lacks = [this](const archive::FileHeader& file, absl::Time committed_by) {
-    const raft::EntryId end{raft::Term(file.last.position.term), raft::Index(file.last.position.index)};
-    if (member_.rollback.is_unasked() || file.last.position.revision >= member_.rollback.revision())
-      return end.index.value() > confirmed_index_ || RulesOut(member_.ancestry, end, file.leader_process, committed_by);
-    // A recovery has given up what follows its log, but not what that log had lost before.
-    return RulesOut(kept_, end, file.leader_process, committed_by);
+    return log_.Lacks(file, committed_by, confirmed_index_);
   };
   // Clusters with other static flags may share the place, as they may at a founding whose archive can be read.
   std::optional<archive::Catalog> own;
@@ -130,24 +116,33 @@ std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Cat
                   [this](const archive::History& history) { return history.cluster_id != cluster_id(); });
   }
   const archive::Catalog& files = own.has_value() ? *own : catalog;
-  std::optional<archive::Moment> lost = FindLostWrites(files, member_.origin, pause, lacks);
+  std::optional<archive::LossNote> lost = FindLostWrites(files, member_.origin, pause, lacks);
   if (!lost.has_value()) return std::nullopt;
   // An election of this cluster separates two losses within one pause. The earlier one comes next.
   archive::Pause last_part = pause;
-  last_part.from = std::max(pause.from, LastElectionBefore(member_.ancestry, std::min(lost->time, pause.until)));
-  const std::optional<archive::Moment> last = FindLostWrites(files, member_.origin, last_part, lacks);
+  last_part.from = std::max(pause.from, LastElectionBefore(log_.ancestry(), std::min(lost->archived_by, pause.until)));
+  const std::optional<archive::LossNote> last = FindLostWrites(files, member_.origin, last_part, lacks);
   if (last.has_value()) lost = last;
-  // Other members may have archived further writes of that side, and may have served before this one.
-  const absl::Time resumed = std::min(pause.until, FirstElectionAfter(member_.ancestry, lost->time));
   joining::PassedOver passed;
-  passed.set_revision(lost->position.revision);
+  passed.set_revision(lost->revision);
+  passed.set_process(lost->process);
   passed.set_since(absl::ToUnixMicros(last.has_value() ? last_part.from : pause.from));
-  passed.set_archived_by(absl::ToUnixMicros(std::max(lost->time, resumed)));
+  passed.set_archived_by(absl::ToUnixMicros(lost->archived_by));
   return passed;
 }
 
 bool PauseCheck::ShowsLoss(const archive::Catalog& catalog) const {
   return std::ranges::any_of(pauses_, [&](const auto& pause) { return FindPassedOver(catalog, pause).has_value(); });
+}
+
+bool PauseCheck::ShowsNewLoss(const archive::Catalog& catalog) const {
+  return std::ranges::any_of(pauses_, [&](const archive::Pause& pause) {
+    const std::optional<joining::PassedOver> found = FindPassedOver(catalog, pause);
+    return found.has_value() && std::ranges::none_of(standing_, [&](const archive::LossNote& note) {
+             return note.archived_by >= std::min(absl::FromUnixMicros(found->archived_by()), pause.until) &&
+                    !IsAccepted(catalog.losses, note);
+           });
+  });
 }
 
 bool PauseCheck::Conclude(const archive::Catalog& catalog, joining::Record* record) const {

@@ -8,6 +8,7 @@
 #include <vector>
 #include "absl/time/time.h"
 #include "proto/joining.pb.h"
+#include "server/upkeep/archive/known_log.h"
 #include "server/upkeep/archive/pause.h"
 
 namespace keel::server {
@@ -32,7 +33,7 @@ class PauseCheck {
   struct Member {
     archive::Origin origin;
     joining::Ancestry ancestry;
-    joining::Rollback rollback;  // The last one.
+    std::vector<joining::Rollback> consents;  // These are the ConsentsOf() its layout.
     bool has_static_flags = false;
   };
 
@@ -46,6 +47,7 @@ class PauseCheck {
   // Notes that a read with a quorum, which began after the archive was listed, has ended at this entry.
   void Confirm(uint64_t index, const joining::Ancestry& ancestry);
   bool ShowsLoss(const archive::Catalog& catalog) const;
+  bool ShowsNewLoss(const archive::Catalog& catalog) const;  // It passes over those of the standing findings.
   // Puts the outcome into `record`, and returns true if a finding has changed. A pause stays after a clean look,
   // because that may have been into a mount point or a mistyped place.
   bool Conclude(const archive::Catalog& catalog, joining::Record* record) const;
@@ -55,7 +57,7 @@ class PauseCheck {
   std::optional<joining::PassedOver> FindPassedOver(const archive::Catalog& catalog, const archive::Pause& pause) const;
 
   Member member_;
-  joining::Ancestry kept_;  // The part of the ancestry from before the outage of the last rollback.
+  archive::KnownLog log_;
   std::vector<archive::LossNote> standing_;
   std::vector<archive::Pause> pauses_;
   uint64_t confirmed_index_ = UINT64_MAX;

@@ -13,6 +13,7 @@
 #include "base/small_file.h"
 #include "server/cluster/healing/naming.h"
 #include "server/cluster/joining/layout.h"
+#include "server/cluster/peer/ancestry.h"
 #include "server/member/bootstrap.h"
 #include "server/member/joining/restore_source.h"
 #include "server/member/member_ports.h"
@@ -30,9 +31,9 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
        << note.applied_index << " " << note.applied_term << " " << note.was_forced << " " << note.started_at << " "
        << note.restored_revision << " " << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " "
        << note.flags_id << " " << note.consent << " " << note.backup_id << " " << note.rollback_revision << " "
-       << note.was_exchanged << " " << note.has_writes << " " << note.predecessor_id << " "
-       << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls) << " "
-       << std::quoted(note.ports) << " " << std::quoted(note.real_dir) << "\n";
+       << note.was_exchanged << " " << note.has_writes << " " << note.predecessor_id << " " << note.applied_leader
+       << " " << note.founding_id << " " << std::quoted(AbsoluteDir(config.data_dir)) << " "
+       << std::quoted(note.peer_urls) << " " << std::quoted(note.ports) << " " << std::quoted(note.real_dir) << "\n";
   for (const VolumePlace& place : note.places) {
     text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
          << " " << place.inode << "\n";
@@ -50,10 +51,12 @@ void SaveVolumeNote(const Config& config, const VolumeNote& note) {
   }
 }
 
-void DescribeProgress(const storage::StateStore& store, VolumeNote* note) {
+void DescribeProgress(const storage::StateStore& store, const joining::Ancestry& ancestry, VolumeNote* note) {
   const storage::AppliedPosition applied = store.applied();
+  note->founding_id = store.beginning();
   note->applied_index = applied.index;
   note->applied_term = applied.term;
+  note->applied_leader = LeaderOf(ancestry, applied.term);
   const joining::Layout layout = LayoutOf(store);
   note->rollback_revision = layout.rollback().revision();
   if (layout.has_rollback()) note->restored_revision = store.current_revision().value();
@@ -105,6 +108,16 @@ std::set<std::string> MembersThatMayHaveData(const VolumeNote& note) {
   return names;
 }
 
+// A member without a note may have founded a cluster before its volume came, so either cluster can be the right one.
+WrongVolume ChoiceOfCluster(const Config& config, const VolumeNote& note) {
+  return {absl::StrCat(
+      config.data_dir,
+      " is on another volume now, which holds another cluster than that of the last run. Either choice loses any "
+      "writes of the other cluster: unmount it to keep that of the last run, or remove ",
+      note.path,
+      " to keep this one, as after a late mount. Choose the same for all members, once all have their volumes")};
+}
+
 }  // namespace
 
 std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
@@ -113,8 +126,8 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
       note.applied_term >> note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >>
       note.was_emptied >> note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >>
-      note.rollback_revision >> note.was_exchanged >> note.has_writes >> note.predecessor_id >>
-      std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports) >>
+      note.rollback_revision >> note.was_exchanged >> note.has_writes >> note.predecessor_id >> note.applied_leader >>
+      note.founding_id >> std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports) >>
       std::quoted(note.real_dir);
   for (VolumePlace& place : note.places)
     text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
@@ -168,10 +181,10 @@ void WarnOfSpentConsent(const Config& config) {
 }
 
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
-                 int64_t started_at) {
+                 const joining::Record& record) {
   VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts};
   note.was_forced = config.force_new_cluster;
-  note.started_at = started_at;
+  note.started_at = record.started_at();
   note.flags_id = ComputeIds(config).cluster_id;
   note.consent = ConsentOf(config);
   note.backup_id = IdOfBackupFile(config.restore_from);
@@ -189,7 +202,7 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   if (former.has_value())
     note.replaced_id = former->directory_id == note.directory_id ? former->replaced_id : former->directory_id;
   note.predecessor_id = FindPredecessor(config, identity);
-  DescribeProgress(store, &note);
+  DescribeProgress(store, record.ancestry(), &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);
     if (!place.has_value()) return;
@@ -203,13 +216,14 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   if (former.has_value()) ::unlink(former->path.c_str());
 }
 
-void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store) {
+void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
+                  const joining::Ancestry& ancestry) {
   std::optional<VolumeNote> note = ReadVolumeNote(config);
   if (!note.has_value() || note->directory_id != identity.directory_id || note->applied_index == store.applied().index)
     return;
   note->has_served = true;
   note->was_emptied = false;
-  DescribeProgress(store, &*note);
+  DescribeProgress(store, ancestry, &*note);
   WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
 }
 
@@ -240,6 +254,7 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
   }
   // A fresh restore has never been started, and is the operator's will.
   const bool is_foreign = !is_same && found.starts > 0;
+  const bool is_other_cluster = is_foreign && found.founding_id != note.founding_id;
   const std::array<bool, 3> is_absent = {found.own.directory_id() == 0 || is_foreign,
                                          is_same && found.own.log() == Standing::MISSING,
                                          is_same && found.own.state() == Standing::MISSING};
@@ -251,8 +266,11 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
     const std::optional<VolumePlace> now = is_absent[i] || is_older[i] ? FindVolumePlace(part) : std::nullopt;
     if (!now.has_value()) continue;
     const VolumePlace& noted = note.places[i];
-    if (LacksMount(noted, *now))
-      return WrongVolume{absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it", or_else)};
+    if (LacksMount(noted, *now)) {
+      return WrongVolume{absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it",
+                                      is_other_cluster ? " in the place of the other cluster that is there now" : "",
+                                      or_else)};
+    }
     // An empty volume is a slip that the operator will undo.
     const bool is_replaceable = (i == 1 && is_older[i]) || (i == 2 && found.has_older_state);
     if (is_replaceable && found.replaces_parts) continue;
@@ -264,10 +282,11 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
                        or_else),
           is_replaceable};
     // An empty volume in the very same place is a replaced disk.
-    if (is_absent[i] && now->mounts > 0 && (is_foreign ? is_exchanged : has_moved))
-      return WrongVolume{
-          absl::StrCat(part, " is on another volume now, which lacks this member's latest files; unmount it", or_else),
-          is_replaceable};
+    if (!is_absent[i] || now->mounts == 0 || !(is_foreign ? is_exchanged : has_moved)) continue;
+    if (is_other_cluster) return ChoiceOfCluster(config, note);
+    return WrongVolume{
+        absl::StrCat(part, " is on another volume now, which lacks this member's latest files; unmount it", or_else),
+        is_replaceable};
   }
   return std::nullopt;
 }

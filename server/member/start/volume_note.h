@@ -28,8 +28,10 @@ struct VolumeNote {
   uint64_t member_id = 0;
   uint64_t directory_id = 0;
   uint64_t starts = 0;
+  uint64_t founding_id = 0;
   uint64_t applied_index = 0;  // After a crash it is a few seconds old.
   uint64_t applied_term = 0;
+  uint64_t applied_leader = 0;        // The process that has led that term, or zero.
   bool was_forced = false;            // The start had --force-new-cluster.
   int64_t started_at = 0;             // As in joining::Record.
   int64_t restored_revision = 0;      // It is the revision at `applied_index` if the cluster has ever had a rollback.
@@ -58,8 +60,9 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path);
 std::vector<VolumeNote> ReadAllVolumeNotes();
 // These two write the note at a member's start, and keep it up to date. A failure stops nothing.
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
-                 int64_t started_at);
-void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store);
+                 const joining::Record& record);
+void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
+                  const joining::Ancestry& ancestry);
 // Sets `was_exchanged`, so that a restart does not pass for the operator's consent.
 void NoteExchange(const Config& config, VolumeNote note);
 // Sets `was_forced` from the flags. Returns false if there is no note, or it cannot be written.
@@ -84,6 +87,7 @@ struct FoundOnVolumes {
   std::string name = {};         // The directory was made for the member of this name.
   bool has_older_state = false;  // The state opens, but the log no longer goes on from it.
   bool replaces_parts = false;   // Peers will replace the log or the state, on whichever volume that now is.
+  uint64_t founding_id = 0;      // It is zero if the state does not open.
 };
 
 struct WrongVolume {

@@ -101,8 +101,10 @@ class ApplierImpl final : public Applier {
 
   absl::Status Apply(std::span<const raft::Entry> entries) override {
     for (size_t first = 0, next = 1; next <= entries.size(); ++next) {
-      if (next == entries.size() || entries[next].id.term != entries[first].id.term)
-        options_.on_committed(entries[std::exchange(first, next)].id.index, entries[next - 1].id);
+      if (next < entries.size() && entries[next].id.term == entries[first].id.term) continue;
+      KEEL_RETURN_IF_ERROR(
+          options_.on_committed(entries[first].id.index, entries[next - 1].id, entries.subspan(first, next - first)));
+      first = next;
     }
     while (!entries.empty()) {
       KEEL_ASSIGN_OR_RETURN(const size_t applied, ApplyTogether(entries));
@@ -121,7 +123,7 @@ class ApplierImpl final : public Applier {
                                               " holds another membership than was told with it; use "
                                               "`keelctl member replace`"));
     }
-    options_.on_committed(meta.last.index, meta.last);
+    KEEL_RETURN_IF_ERROR(options_.on_committed(meta.last.index, meta.last, {}));
     executor_.Reload();
     KEEL_LOG_INFO("installed a snapshot",
                   {{"index", meta.last.index}, {"term", meta.last.term}, {"revision", store_->current_revision()}});

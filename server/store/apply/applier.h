@@ -31,8 +31,10 @@ class Applier : public raft::StateMachine {
     std::function<void(absl::AnyInvocable<void()> answer)> on_full = [](absl::AnyInvocable<void()> answer) {
       if (answer) answer();
     };
-    // These entries of one term are about to be applied, or a snapshot that ends with them is installed. Must not block.
-    std::function<void(raft::Index first, raft::EntryId last)> on_committed = [](raft::Index, raft::EntryId) {};
+    // These entries of one term are about to be applied, or a snapshot that ends with them is installed. Must not
+    // block. An error stops the member.
+    std::function<absl::Status(raft::Index first, raft::EntryId last, std::span<const raft::Entry>)> on_committed =
+        [](auto...) { return absl::OkStatus(); };
     // False: this member's log is gone, so its clients are not told that their writes are stored. Apply thread, once
     // for each batch that answers a client.
     std::function<bool()> keeps_writes = [] { return true; };

@@ -12,6 +12,8 @@
 #include "server/upkeep/archive/contest.h"
 #include "server/upkeep/archive/file_facts.h"
 #include "server/upkeep/archive/forks.h"
+#include "server/upkeep/archive/known_log.h"
+#include "server/upkeep/archive/lost_side.h"
 #include "server/upkeep/archive/skips.h"
 
 namespace keel::server::archive {
@@ -32,11 +34,15 @@ bool GoesOnFrom(const ArchiveFile* next, const ArchiveFile* file) {
 const ArchiveFile* FindContradiction(const ArchiveFile* file, const std::map<uint64_t, const ArchiveFile*>& kept) {
   const Position& last = file->header.last.position;
   if (const auto from = kept.lower_bound(last.index);
-      from != kept.end() && !MayPrecede(last, from->second->header.last.position))
+      from != kept.end() && (!MayPrecede(last, from->second->header.last.position) ||
+                             HaveForkedWithinTerm(file->header, from->second->header)))
     return from->second;
   const auto after = kept.upper_bound(last.index);
   const ArchiveFile* const before = after != kept.begin() ? std::prev(after)->second : nullptr;
-  return before != nullptr && !MayPrecede(before->header.last.position, last) ? before : nullptr;
+  if (before == nullptr) return nullptr;
+  return HaveForkedWithinTerm(before->header, file->header) || !MayPrecede(before->header.last.position, last)
+             ? before
+             : nullptr;
 }
 
 // Adds the files that contradict a later one. A directory's further files may lie beyond the kept side's last entry,
@@ -151,6 +157,7 @@ std::vector<History> TakeAbandonedBranches(History* history) {
 // `contested_id` if any branch contests it.
 void NoteBranches(const std::vector<History>& branches, absl::Time now, History* history) {
   for (const History& branch : branches) {
+    if (branch.is_caught_up_with) continue;
     const bool is_ahead = EndTime(std::ranges::max(UsableFilesOf(*history), {}, EndTime)) > now + kClockSkewMax;
     const bool is_contested = is_ahead || IsContested(*history, branch);
     if (is_contested) history->contested_id = BranchIdOf(*std::ranges::max(UsableFilesOf(*history), {}, EndIndex));
@@ -186,6 +193,45 @@ bool HasGoneOnUnasked(const FileList& kept, const FileList& left) {
   });
 }
 
+// Returns true if one process has gone back in its sequence numbers on the `kept` side, and has then gone on. A voter
+// that is set back alone stops as soon as it hears from its leader.
+bool HasGoneOnRewound(const FileList& kept, const History& branch, const FileList& left) {
+  const auto key = [](const ArchiveFile* file) { return std::pair(file->header.writer_process, file->name.sequence); };
+  std::map<std::pair<uint64_t, uint64_t>, const ArchiveFile*> lost;
+  for (const ArchiveFile* const file : left) lost[key(file)] = file;
+  std::set<std::pair<uint64_t, uint64_t>> used;
+  std::ranges::transform(kept, std::inserter(used, used.end()), key);
+  std::set<uint64_t> shared;
+  for (const ArchiveFile& file : branch.files) shared.insert(BranchIdOf(file));
+  return std::ranges::any_of(kept, [&](const ArchiveFile* file) {
+    const auto [process, sequence] = key(file);
+    const auto next = lost.lower_bound({process, sequence});
+    if (process == 0 || next == lost.end() || next->first.first != process || !used.contains({process, sequence + 1}))
+      return false;
+    // The retention may have removed the lost file with that number. A later one is then behind this one.
+    const ArchiveFile* const other = next->second;
+    const bool is_ahead = !file->is_base() && !other->is_base() && !shared.contains(BranchIdOf(*file)) &&
+                          (EndIndex(file) > EndIndex(other) || EndTime(file) > EndTime(other));
+    return other->name.sequence == sequence || is_ahead;
+  });
+}
+
+std::vector<LossNote> FindLosses(const Catalog& separated, bool only_rewound) {
+  if (separated.histories.back().is_contested()) return {};
+  const FileList kept = UsableFilesOf(separated.histories.back());
+  std::set<uint64_t> listed;
+  std::vector<LossNote> losses;
+  for (auto branch = separated.histories.rbegin(); branch != separated.histories.rend(); ++branch) {
+    FileList own = UsableFilesOf(*branch);
+    std::erase_if(own, [&listed](const ArchiveFile* file) { return !listed.insert(BranchIdOf(*file)).second; });
+    if (!branch->is_abandoned || own.empty()) continue;
+    const bool is_rewound = HasGoneOnRewound(kept, *branch, own);
+    if (is_rewound || (!only_rewound && HasGoneOnUnasked(kept, own))) losses.push_back(LastLossOf(own));
+    if (is_rewound) losses.back().process = branch->id;
+  }
+  return losses;
+}
+
 }  // namespace
 
 uint64_t BranchIdOf(const ArchiveFile& file) { return file.name.directory_id ^ file.name.checksum; }
@@ -210,28 +256,19 @@ void DropFilesAtForks(History* history) {
   });
 }
 
-std::vector<LossNote> FindUnaskedLosses(const History& history) {
-  Catalog catalog{.histories = {history}};
-  SeparateBranches(&catalog);
-  if (catalog.histories.back().is_contested()) return {};
-  const FileList kept = UsableFilesOf(catalog.histories.back());
-  std::set<uint64_t> listed;
-  std::vector<LossNote> losses;
-  for (auto branch = catalog.histories.rbegin(); branch != catalog.histories.rend(); ++branch) {
-    FileList own = UsableFilesOf(*branch);
-    std::erase_if(own, [&listed](const ArchiveFile* file) { return !listed.insert(BranchIdOf(*file)).second; });
-    if (!branch->is_abandoned || own.empty() || !HasGoneOnUnasked(kept, own)) continue;
-    const auto [first, last] = std::ranges::minmax(own, {}, EndTime);
-    losses.push_back(
-        {history.cluster_id, EndTime(first) - absl::Microseconds(1), EndTime(last), HighestRevisionOf(*branch)});
-  }
-  return losses;
+std::vector<LossNote> FindUnaskedLosses(const Catalog& separated) {
+  return FindLosses(separated, /*only_rewound=*/false);
+}
+
+std::vector<LossNote> FindRewoundLosses(const Catalog& separated) {
+  return FindLosses(separated, /*only_rewound=*/true);
 }
 
 void SeparateBranches(Catalog* catalog, absl::Time now) {
   std::vector<History>& histories = catalog->histories;
   for (auto at = std::ssize(histories) - 1; at >= 0; --at) {
-    const std::vector<History> branches = TakeAbandonedBranches(&histories[at]);
+    std::vector<History> branches = TakeAbandonedBranches(&histories[at]);
+    for (History& branch : branches) branch.is_caught_up_with = HasCaughtUpWith(histories[at], branch);
     NoteBranches(branches, now, &histories[at]);
     histories.insert(histories.begin() + at, branches.begin(), branches.end());
   }

@@ -13,9 +13,11 @@ namespace keel::server::archive {
 // A branch that ends after the time `now` has had a wrong clock, so it contests the others instead of outranking them.
 void SeparateBranches(Catalog* catalog, absl::Time now = absl::Now());
 
-// Returns a note for each branch that the cluster has abandoned without a skip of revisions, which a recovery would
-// have made. Returns none while the history is contested.
-std::vector<LossNote> FindUnaskedLosses(const History& history);
+// These take the `separated` branches of one history, and return a note for some abandoned ones, or none while the
+// history is contested. Both find those of a process that was set back with its memory. The first also finds those
+// without a skip of revisions, which a recovery would have made.
+std::vector<LossNote> FindUnaskedLosses(const Catalog& separated);
+std::vector<LossNote> FindRewoundLosses(const Catalog& separated);
 
 // Returns an id for the branch that has this file. It keeps its meaning when another branch becomes the kept one.
 uint64_t BranchIdOf(const ArchiveFile& file);

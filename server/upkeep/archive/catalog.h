@@ -43,6 +43,7 @@ struct History {
   uint64_t cluster_id = 0;
   std::vector<ArchiveFile> files;        // Sorted by last index, then by sequence. Never empty.
   bool is_abandoned = false;             // See branches.h. The id of such a history is no directory's.
+  bool is_caught_up_with = false;        // It is abandoned, but the cluster has its entries (contest.h).
   uint64_t abandoned_id = 0;             // The id of the last history that this one has left behind, or zero.
   uint64_t contested_id = 0;             // The --history that selects this side of a contest (contest.h), or zero.
   std::vector<uint64_t> rival_ids = {};  // The ids of the branches that contest this history.

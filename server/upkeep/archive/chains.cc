@@ -3,6 +3,7 @@
 #include <map>
 #include <tuple>
 #include <utility>
+#include "server/upkeep/archive/known_log.h"
 
 namespace keel::server::archive {
 namespace {
@@ -19,7 +20,8 @@ const ArchiveFile* FindBaseWithin(const ArchiveFile* piece, const FileList& base
   const uint64_t least = previous == pieces.end() ? 0 : previous->second->name.sequence + 1;
   if (least == piece->name.sequence) return nullptr;
   const auto distance = [piece](const ArchiveFile* base) {
-    return std::tuple(piece->name.sequence - base->name.sequence,
+    return std::tuple(base->header.writer_process != piece->header.writer_process,
+                      piece->name.sequence - base->name.sequence,
                       base->header.last.position != piece->header.last.position,
                       absl::AbsDuration(piece->header.running - base->header.running));
   };
@@ -28,7 +30,24 @@ const ArchiveFile* FindBaseWithin(const ArchiveFile* piece, const FileList& base
     if (base->name.sequence < least || base->name.sequence >= piece->name.sequence) continue;
     if (EndIndex(base) < FirstIndex(piece) || EndIndex(base) > EndIndex(piece) || EndTime(base) > EndTime(piece))
       continue;
+    if (HaveForkedWithinTerm(base->header, piece->header)) continue;
     if (found == nullptr || distance(base) < distance(found)) found = base;
+  }
+  return found;
+}
+
+// A busy member can take a base beyond the end of its next piece. Returns the piece that the same process has sealed
+// next to it, or null.
+const ArchiveFile* FindPieceBeside(const ArchiveFile* base, const FilesByEnd& pieces) {
+  const auto distance = [base](const ArchiveFile* piece) {
+    return absl::AbsDuration(piece->header.running - base->header.running);
+  };
+  const ArchiveFile* found = nullptr;
+  for (const auto& [end, piece] : pieces) {
+    const auto [first, second] = std::minmax(base->name.sequence, piece->name.sequence);
+    if (piece->header.writer_process != base->header.writer_process || second != first + 1) continue;
+    if (HaveForkedWithinTerm(base->header, piece->header)) continue;
+    if (found == nullptr || distance(piece) < distance(found)) found = piece;
   }
   return found;
 }
@@ -74,7 +93,10 @@ Chains ChainsOf(const FileList& own) {
   }
   for (const ArchiveFile* const base : bases) {
     const Link taken = LinkOf(base->header.last);
-    if (!placed.contains(base) || continued.contains(taken)) files.emplace(taken, base);
+    if (placed.contains(base) && !continued.contains(taken)) continue;
+    const bool is_named = base->header.writer_process != 0 && !continued.contains(taken);
+    const ArchiveFile* const beside = is_named ? FindPieceBeside(base, pieces) : nullptr;
+    files.emplace(beside != nullptr ? LinkOf(beside->header.last) : taken, base);
   }
   Chains chains;
   for (auto end = files.begin(); end != files.end(); end = files.upper_bound(end->first)) {

@@ -3,8 +3,10 @@
 #include <functional>
 #include <iterator>
 #include <map>
+#include "server/cluster/peer/ancestry.h"
 #include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/file_facts.h"
+#include "server/upkeep/archive/known_log.h"
 
 namespace keel::server::archive {
 namespace {
@@ -100,6 +102,28 @@ int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, int64_t r
   return reached;
 }
 
+bool HasCaughtUpWith(const History& history, const History& branch) {
+  const FileList kept = UsableFilesOf(history);
+  const FileList all = UsableFilesOf(branch);
+  const std::set<uint64_t> kept_ids = IdsOf(kept);
+  const std::set<uint64_t> branch_ids = IdsOf(all);
+  std::set<uint64_t> writers;
+  const ArchiveFile* newest = nullptr;
+  for (const ArchiveFile* const file : kept) {
+    if (!branch_ids.contains(BranchIdOf(*file))) writers.insert(file->header.writer_process);
+    if (!file->header.past.empty() && (newest == nullptr || EndIndex(file) >= EndIndex(newest))) newest = file;
+  }
+  if (newest == nullptr) return false;
+  joining::Ancestry ancestry = PastIn(newest->header).ancestry();
+  ExtendAncestry(TermOf(LastEntryOf(kept.back()->header), kept.back()->header.leader_process), &ancestry);
+  // A process that writes on both sides was set back with its memory, and so may its leader have been.
+  return std::ranges::all_of(all, [&](const ArchiveFile* file) {
+    return kept_ids.contains(BranchIdOf(*file)) ||
+           (!writers.contains(file->header.writer_process) && file->header.origin.member_directories.size() > 1 &&
+            HasEndOf(ancestry, file->header));
+  });
+}
+
 bool IsContested(const History& history, const History& branch) {
   const FileList kept = UsableFilesOf(history);
   const std::set<uint64_t> ids = IdsOf(kept);
@@ -151,9 +175,14 @@ bool IsContested(const History& history, const History& branch) {
   const bool has_outlasted_fork = !is_recovery && !has_skipped && left.size() == branch_ids.size();
   const bool may_overrule = !has_slow_clock && !has_outlasted_fork && !HasRunBeside(own, kept, left) &&
                             (!is_recovery || has_skipped || HasPausedFor(kept, forked, ended));
-  const auto [first, last] = std::ranges::minmax(own, {}, ServedTime);
-  return (ServedTime(first) < ended || !may_overrule) &&
-         ServedTime(last) < std::max(ServedTime(first), ended) + kContestedFor;
+  const absl::Time began = ServedTime(std::ranges::min(own, {}, ServedTime));
+  // The side may go on in the same term with another directory, whose files are not among `own`.
+  const uint64_t own_index = EndIndex(std::ranges::min(own, {}, EndIndex));
+  const bool has_outlasted_branch = std::ranges::any_of(kept, [&](const ArchiveFile* file) {
+    return EndIndex(file) >= own_index && file->header.last.unconfirmed < kNeverConfirmed &&
+           ServedTime(file) >= std::max(began, ended) + kContestedFor;
+  });
+  return (began < ended || !may_overrule) && !has_outlasted_branch;
 }
 
 }  // namespace keel::server::archive

@@ -10,6 +10,10 @@ inline constexpr absl::Duration kContestedFor = absl::Hours(24);
 // date cannot lack an entry that another one has applied. The result is negative if nothing proves a lead.
 absl::Duration FindClockLead(FileList ours, FileList theirs);
 
+// Returns true if only the writers of the abandoned `branch` were set back, and have caught up with a cluster that has
+// kept its log.
+bool HasCaughtUpWith(const History& history, const History& branch);
+
 // Returns true if `history` may have begun to serve before its abandoned `branch` has ended. Either both have served at
 // once, or the clocks disagree. A side that has gone on alone for a day is beyond doubt. It does no I/O.
 bool IsContested(const History& history, const History& branch);

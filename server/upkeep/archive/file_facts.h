@@ -22,6 +22,10 @@ inline uint64_t EndTerm(const ArchiveFile* file) { return file->header.last.posi
 inline int64_t EndRevision(const ArchiveFile* file) { return file->header.last.position.revision; }
 inline absl::Time EndTime(const ArchiveFile* file) { return file->header.last.time; }
 
+inline raft::EntryId LastEntryOf(const FileHeader& file) {
+  return {raft::Term(file.last.position.term), raft::Index(file.last.position.index)};
+}
+
 // Returns when the writer was last up to date with a quorum, by its own clock.
 inline absl::Time ServedTime(const ArchiveFile* file) {
   return EndTime(file) - std::max(file->header.last.unconfirmed - kUpToDate, absl::ZeroDuration());

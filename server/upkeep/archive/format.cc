@@ -139,14 +139,44 @@ std::vector<Moment> ReadMoments(FieldReader* in) {
   return moments;
 }
 
-// The releases refuse a header with a further field, but pass over a directory that has no files. So the leader's
-// process ends the list of directories, behind a second mention of the writer.
-void TakeLeaderProcess(FileHeader* header) {
-  std::vector<uint64_t>& ids = header->origin.member_directories;
+// Older versions join the lineages that list an equal id, so no two writers may have equal words.
+uint64_t AnnexMask(uint64_t writer, size_t place) { return writer * (2 * place + 3); }
+
+// The releases refuse a header with a further field, but pass over a directory that has no files. So the fields of 0.4
+// follow the member directories as an annex, behind a second mention of the writer.
+std::vector<uint64_t> DirectoriesAndAnnexOf(const FileHeader& header) {
+  std::vector<uint64_t> ids = header.origin.member_directories;
+  if (header.writer_process == 0 && header.leader_process == 0 && header.past.empty() && header.marks.empty())
+    return ids;
+  std::string annex;
+  AppendLittleEndian64(header.writer_process, &annex);
+  AppendLittleEndian64(header.leader_process, &annex);
+  AppendText(header.past, &annex);
+  AppendText(header.marks, &annex);
+  annex.resize((annex.size() + 7) / 8 * 8);
+  const uint64_t writer = ids.emplace_back(header.origin.directory_id);
+  for (size_t i = 0; i < annex.size() / 8; ++i) ids.push_back(ReadLittleEndian64(&annex[8 * i]) ^ AnnexMask(writer, i));
+  return ids;
+}
+
+// An annex that this version would not have written stays among the directories, as it does for the releases.
+void TakeAnnex(FileHeader* header) {
+  const std::vector<uint64_t>& ids = header->origin.member_directories;
   const uint64_t writer = header->origin.directory_id;
-  if (ids.size() < 3 || ids.front() != writer || ids[ids.size() - 2] != writer || ids.back() == 0) return;
-  header->leader_process = ids.back();
-  ids.resize(ids.size() - 2);
+  if (ids.empty() || ids.front() != writer) return;
+  const auto mention = std::find(ids.begin() + 1, ids.end(), writer);
+  if (mention == ids.end()) return;
+  std::string annex;
+  for (auto word = mention + 1; word != ids.end(); ++word)
+    AppendLittleEndian64(*word ^ AnnexMask(writer, annex.size() / 8), &annex);
+  FieldReader in(annex);
+  FileHeader taken = *header;
+  taken.origin.member_directories = {ids.begin(), mention};
+  taken.writer_process = in.Fixed64();
+  taken.leader_process = in.Fixed64();
+  taken.past = in.Text();
+  taken.marks = in.Text();
+  if (DirectoriesAndAnnexOf(taken) == ids) *header = std::move(taken);
 }
 
 }  // namespace
@@ -184,8 +214,7 @@ std::string EncodeHeader(const FileHeader& header) {
   AppendLittleEndian64(header.origin.cluster_id, &out);
   AppendLittleEndian64(header.origin.directory_id, &out);
   AppendText(std::string_view(header.origin.member_name).substr(0, kMemberNameBytesMax), &out);
-  std::vector<uint64_t> ids = header.origin.member_directories;
-  if (header.leader_process != 0) ids.insert(ids.end(), {header.origin.directory_id, header.leader_process});
+  const std::vector<uint64_t> ids = DirectoriesAndAnnexOf(header);
   AppendVarint(ids.size(), &out);
   for (const uint64_t id : ids) AppendLittleEndian64(id, &out);
   AppendVarint(header.sequence, &out);
@@ -213,7 +242,7 @@ absl::StatusOr<FileHeader> TakeHeader(std::string_view* bytes) {
   for (uint64_t left = in.Number(); left > 0 && in.ok(); --left) {
     header.origin.member_directories.push_back(in.Fixed64());
   }
-  TakeLeaderProcess(&header);
+  TakeAnnex(&header);
   header.sequence = in.Number();
   header.first = ReadMoment(&in, {});
   header.last = ReadMoment(&in, {});

@@ -77,9 +77,14 @@ struct FileHeader {
   uint64_t body_bytes = 0;
   uint32_t body_checksum = 0;
   bool is_encrypted = false;  // If set, the hashes in `first` and `last` are zero (body_codec.h).
+
+  // Versions before 0.4 set none of these. If one is set, the writer must be the first of `member_directories`.
+  uint64_t writer_process = 0;  // It is random for each start.
   // The process that has led the term of `last`, as in joining::Ancestry, or zero if that is unknown. It tells two
-  // sides apart that have used the same term. If it is set, the writer must be the first of `member_directories`.
+  // sides apart that have used the same term.
   uint64_t leader_process = 0;
+  std::string past = {};   // An encoded joining::Past. A piece has it only if there is news.
+  std::string marks = {};  // The encoded joining::Marks of `last`. They tell two sides of one leader apart.
 
   friend bool operator==(const FileHeader&, const FileHeader&) = default;
 };

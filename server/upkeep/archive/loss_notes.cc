@@ -1,6 +1,8 @@
 #include "server/upkeep/archive/loss_notes.h"
 
 #include <algorithm>
+#include <map>
+#include <set>
 #include <tuple>
 #include <utility>
 #include "absl/strings/numbers.h"
@@ -8,13 +10,36 @@
 #include "absl/strings/str_split.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
-#include "server/upkeep/archive/format.h"
+#include "server/upkeep/archive/lost_side.h"
 #include "storage/disk.h"
 
 namespace keel::server::archive {
 namespace {
 
 constexpr char kLossNotePrefix[] = "lost-";
+
+// Returns the processes that have written only on the branch of the loss in its time.
+std::set<uint64_t> FindProcessesOf(const Catalog& catalog, const LossNote& loss) {
+  const std::optional<LostSide> side = FindSideOfLoss(catalog, loss);
+  std::set<uint64_t> processes = {loss.process};
+  // The note names a branch, whose writers have strayed by going back.
+  if (side.has_value() && side->end->header.writer_process != loss.process) {
+    for (const ArchiveFile* const file : side->files) {
+      if (EndTime(file) > loss.since) processes.insert(file->header.writer_process);
+    }
+  }
+  std::map<uint64_t, bool> strays;
+  for (const History& history : catalog.histories) {
+    for (const ArchiveFile* const file : UsableFilesOf(history)) {
+      if (loss.since < EndTime(file) && EndTime(file) <= loss.archived_by)
+        strays[file->header.writer_process] |= !side.has_value() || !side->files.contains(file);
+    }
+  }
+  for (const auto& [process, has_strayed] : strays) {
+    if (!has_strayed) processes.insert(process);
+  }
+  return processes;
+}
 
 }  // namespace
 
@@ -23,25 +48,35 @@ std::optional<LossNote> LossNote::Parse(std::string_view name) {
   LossNote note;
   int64_t since = 0;
   int64_t archived_by = 0;
-  if (parts.size() != 6 || !absl::SimpleHexAtoi(parts[1], &note.cluster_id) || !absl::SimpleAtoi(parts[2], &since) ||
-      !absl::SimpleAtoi(parts[3], &archived_by) || !absl::SimpleAtoi(parts[4], &note.revision))
+  if (parts.size() != 7 || !absl::SimpleHexAtoi(parts[1], &note.cluster_id) || !absl::SimpleAtoi(parts[2], &since) ||
+      !absl::SimpleAtoi(parts[3], &archived_by) || !absl::SimpleAtoi(parts[4], &note.revision) ||
+      !absl::SimpleHexAtoi(parts[5], &note.process))
     return std::nullopt;
   note.since = absl::FromUnixMicros(since);
   note.archived_by = absl::FromUnixMicros(archived_by);
-  note.is_accepted = parts[5] == "accepted";
+  note.is_accepted = parts[6] == "accepted";
   return note.ToString() == name && since < archived_by ? std::optional(note) : std::nullopt;
 }
 
 std::string LossNote::ToString() const {
   return absl::StrCat(kLossNotePrefix, IdText(cluster_id), "-", absl::ToUnixMicros(since), "-",
-                      absl::ToUnixMicros(archived_by), "-", revision, is_accepted ? ".accepted" : ".found");
+                      absl::ToUnixMicros(archived_by), "-", revision, "-", IdText(process),
+                      is_accepted ? ".accepted" : ".found");
 }
 
 bool IsAccepted(const std::vector<LossNote>& notes, const LossNote& loss) {
   return std::ranges::any_of(notes, [&loss](const LossNote& note) {
-    return note.is_accepted && note.cluster_id == loss.cluster_id && note.since < loss.archived_by &&
+    return note.is_accepted && note.cluster_id == loss.cluster_id &&
+           (note.process == loss.process || note.archived_by == loss.archived_by) && note.since < loss.archived_by &&
            loss.archived_by <= note.archived_by && loss.revision <= note.revision;
   });
+}
+
+bool IsAccepted(const std::vector<LossNote>& notes, uint64_t cluster_id, const FileHeader& file) {
+  return IsAccepted(notes, {.cluster_id = cluster_id,
+                            .archived_by = file.last.time,
+                            .revision = file.last.position.revision,
+                            .process = file.writer_process});
 }
 
 std::vector<LossNote> OpenLosses(const std::vector<LossNote>& notes) {
@@ -81,9 +116,23 @@ absl::StatusOr<std::vector<LossNote>> ListLossNotes(const Location& dir) {
 absl::StatusOr<std::vector<LossNote>> AcceptLastLoss(const Location& dir) {
   KEEL_ASSIGN_OR_RETURN(const std::vector<LossNote> notes, ListLossNotes(dir));
   std::vector<LossNote> open = OpenLosses(notes);
+  if (open.empty()) return open;
+  KEEL_ASSIGN_OR_RETURN(const Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
+  const LossNote last = open.back();
+  const std::set<uint64_t> processes = FindProcessesOf(catalog, last);
+  LossNote consent = last;
+  consent.is_accepted = true;
+  // Each member has its own note of the loss.
   for (LossNote& note : open) {
-    note.is_accepted = note.cluster_id == open.back().cluster_id && note.archived_by > open.back().since;
-    if (note.is_accepted) KEEL_RETURN_IF_ERROR(WriteLossNote(dir, note));
+    note.is_accepted =
+        note.cluster_id == last.cluster_id && note.archived_by > last.since && processes.contains(note.process);
+    if (!note.is_accepted) continue;
+    consent.since = std::min(consent.since, note.since);
+    consent.revision = std::max(consent.revision, note.revision);
+  }
+  for (const uint64_t process : processes) {
+    consent.process = process;
+    KEEL_RETURN_IF_ERROR(WriteLossNote(dir, consent));
   }
   return open;
 }

@@ -10,6 +10,7 @@
 #include <vector>
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "server/upkeep/archive/format.h"
 #include "server/upkeep/archive/location.h"
 
 namespace keel::server::archive {
@@ -18,7 +19,10 @@ struct LossNote {
   uint64_t cluster_id = 0;  // This cluster lacks the writes.
   absl::Time since;         // They were archived after this time, and by the next one.
   absl::Time archived_by;
-  int64_t revision = 0;      // The last one that is known.
+  int64_t revision = 0;  // The last one that is known.
+  // This FileHeader::writer_process has the last one. A consent holds for its files alone. A process that was set back
+  // with its memory has several branches, so the id of the lost one stands here instead.
+  uint64_t process = 0;
   bool is_accepted = false;  // This note is the operator's consent.
 
   // Returns nullopt if `name` is not that of a note.
@@ -28,8 +32,11 @@ struct LossNote {
   friend bool operator==(const LossNote&, const LossNote&) = default;
 };
 
-// Returns true if one of the `notes` accepts the revision of `loss`, and the time by which it was archived.
+// Returns true if one of the `notes` accepts the process and the revision of `loss`, and the time by which it was
+// archived. A note with exactly that time may name another process.
 bool IsAccepted(const std::vector<LossNote>& notes, const LossNote& loss);
+// Does the same for a file whose last entry this cluster has lost.
+bool IsAccepted(const std::vector<LossNote>& notes, uint64_t cluster_id, const FileHeader& file);
 // Returns the notes that await the operator, oldest first. Of those that differ only in `since`, it returns the widest.
 std::vector<LossNote> OpenLosses(const std::vector<LossNote>& notes);
 bool HasOpenLoss(const std::vector<LossNote>& notes, uint64_t cluster_id);

@@ -8,6 +8,7 @@
 
 #include "absl/time/time.h"
 #include "base/clock.h"
+#include "proto/joining.pb.h"
 #include "server/upkeep/archive/age/keys.h"
 #include "storage/disk.h"
 
@@ -37,6 +38,7 @@ struct ArchiverOptions {
 
   uint64_t cluster_id = 0;
   uint64_t directory_id = 0;
+  uint64_t process = 0;  // It is random for each start.
   std::string member_name;
   std::string data_dir;
   std::string scratch_dir;  // Holds checkpoints. It is on the state's file system, and is emptied at start.
@@ -45,8 +47,7 @@ struct ArchiverOptions {
   std::function<uint64_t()> disk_room = [] { return std::numeric_limits<uint64_t>::max(); };
   // Returns a RetentionRule::may_remove. Both may be null.
   std::function<std::function<bool()>()> guard_retention;
-  // Returns the FileHeader::leader_process of a term.
-  std::function<uint64_t(uint64_t term)> leader_process = [](uint64_t) { return 0; };
+  std::function<joining::Ancestry()> ancestry = [] { return joining::Ancestry(); };
   // Asks for a read index. `done` is called once, with true when all that was committed before the call is applied.
   std::function<void(std::function<void(bool ok)> done)> read_index;
 

@@ -6,6 +6,7 @@
 #include <string>
 #include "base/status_macros.h"
 #include "server/upkeep/archive/file_facts.h"
+#include "server/upkeep/archive/lost_side.h"
 #include "server/upkeep/archive/own_files.h"
 
 namespace keel::server::archive {
@@ -57,7 +58,7 @@ bool HasConsent(const ArchiveFile* file, const std::vector<LossNote>& notes, uin
            note.archived_by > pause.from;
   };
   return (EndTime(file) >= pause.until && std::ranges::any_of(notes, is_about_pause)) ||
-         IsAccepted(notes, {.cluster_id = cluster_id, .archived_by = EndTime(file), .revision = EndRevision(file)});
+         IsAccepted(notes, cluster_id, file->header);
 }
 
 }  // namespace
@@ -80,7 +81,7 @@ absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pau
   return ScanFiles(dir, telling, [](const FileName&) { return Checked::kHeader; });
 }
 
-std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause, LogTest lacks) {
+std::optional<LossNote> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause, LogTest lacks) {
   const auto is_own_cluster = [&](const ArchiveFile* file) {
     if (pause.ends_by_joining) return file->name.cluster_id == own.cluster_id;
     return IsByMember(file, own) || KnowsDirectory(file, own.directory_id);
@@ -97,10 +98,7 @@ std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, 
     }
   }
   std::erase_if(lost, [&](const ArchiveFile* file) { return HasConsent(file, catalog.losses, own.cluster_id, pause); });
-  if (lost.empty()) return std::nullopt;
-  Moment end = std::ranges::max(lost, {}, EndTime)->header.last;
-  end.position = std::ranges::max(lost, {}, EndRevision)->header.last.position;
-  return end;
+  return lost.empty() ? std::nullopt : std::optional(LastLossOf(lost));
 }
 
 }  // namespace keel::server::archive

@@ -25,9 +25,9 @@ absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pau
 // Returns true if the cluster's log lacks the last entry of this file, which was committed by that time.
 using LogTest = absl::FunctionRef<bool(const FileHeader& file, absl::Time committed_by)>;
 
-// Returns the latest time and the highest revision of the files which show that a copy, a recovery or another cluster
+// Returns the last loss among the files which show that a copy, a recovery or another cluster
 // has served in the pause, or this very directory before it was set back. Returns nullopt if the cluster of `own` lacks
 // nothing, or only what the operator has accepted. It does no I/O.
-std::optional<Moment> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause, LogTest lacks);
+std::optional<LossNote> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause, LogTest lacks);
 
 }  // namespace keel::server::archive

@@ -1,6 +1,7 @@
 #include "server/upkeep/archive/plan.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 
 #include "absl/strings/numbers.h"
@@ -9,6 +10,7 @@
 #include "base/status_macros.h"
 #include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/lost_side.h"
 #include "server/upkeep/archive/time_search.h"
 
 namespace keel::server::archive {
@@ -78,10 +80,22 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
       absl::StrCat(catalog.dir, " holds the histories of more than one cluster; choose one with --history: ", all));
 }
 
-absl::Status KeepFilesUntil(absl::Time time, Catalog* catalog) {
+// The time of a note of lost writes selects their branch.
+absl::Status KeepFilesUntil(Selection* selection, Catalog* catalog) {
+  const absl::Time time = selection->archived_by;
   if (catalog->histories.empty()) return absl::OkStatus();
-  for (History& history : catalog->histories)
-    std::erase_if(history.files, [time](const auto& file) { return file.is_usable() && file.header.last.time > time; });
+  std::optional<LostSide> side;
+  for (const LossNote& note : catalog->losses) {
+    if (!note.is_accepted && note.archived_by == time && !side.has_value()) side = FindSideOfLoss(*catalog, note);
+  }
+  if (side.has_value() && selection->history.empty()) selection->history = IdText(BranchIdOf(*side->end));
+  for (History& history : catalog->histories) {
+    std::vector<ArchiveFile> kept;
+    std::ranges::copy_if(history.files, std::back_inserter(kept), [&](const ArchiveFile& file) {
+      return !file.is_usable() || (side.has_value() ? side->files.contains(&file) : EndTime(&file) <= time);
+    });
+    history.files = std::move(kept);
+  }
   std::erase_if(catalog->histories, [](const History& history) { return history.files.empty(); });
   if (!catalog->histories.empty()) return absl::OkStatus();
   return absl::OutOfRangeError(
@@ -300,9 +314,10 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
                                                         "; restore with the newer version that wrote it"));
     }
   }
-  KEEL_RETURN_IF_ERROR(KeepFilesUntil(selection.archived_by, &catalog));
+  Selection narrowed = selection;
+  KEEL_RETURN_IF_ERROR(KeepFilesUntil(&narrowed, &catalog));
   SeparateBranches(&catalog);
-  KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), selection));
+  KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), narrowed));
   Planner planner(dir, std::move(history));
   planner.highest_revision_ = highest_revision;
   const auto rank = [](const ArchiveFile& file) {

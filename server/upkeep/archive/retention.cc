@@ -14,6 +14,8 @@
 #include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/contest.h"
 #include "server/upkeep/archive/file_facts.h"
+#include "server/upkeep/archive/known_log.h"
+#include "server/upkeep/archive/lost_side.h"
 
 namespace keel::server::archive {
 namespace {
@@ -57,6 +59,25 @@ bool IsReadable(const Location& dir, const FileName& name) {
   return dir.is_bucket() || access(absl::StrCat(dir.name(), "/", name.ToString()).c_str(), R_OK) == 0;
 }
 
+// Reads the headers that are still unread among the files that pass the test.
+absl::Status CheckHeaders(const Location& dir, History* history, absl::FunctionRef<bool(const ArchiveFile&)> test) {
+  std::vector<ArchiveFile*> unread;
+  for (ArchiveFile& file : history->files) {
+    if (file.checked == Checked::kName && test(file) && IsReadable(dir, file.name)) unread.push_back(&file);
+  }
+  return CheckFiles(dir, Checked::kHeader, unread);
+}
+
+// Leaves a note of each loss that the operator has not accepted, and adds it to `notes`.
+absl::Status NoteLosses(const Location& dir, const std::vector<LossNote>& losses, std::vector<LossNote>* notes) {
+  for (const LossNote& loss : losses) {
+    if (IsAccepted(*notes, loss)) continue;
+    KEEL_RETURN_IF_ERROR(WriteLossNote(dir, loss));
+    notes->push_back(loss);
+  }
+  return absl::OkStatus();
+}
+
 // A recovery skips revisions. A member's sequence numbers and times ascend with its indexes, unless it has gone back or
 // has been copied.
 bool MayHaveBranches(const History& history) {
@@ -87,18 +108,23 @@ struct EndOfBranches {
   uint64_t index = 0;
   absl::Time served = absl::InfinitePast();
   bool is_contested = false;
+  std::vector<LossNote> rewound;
 };
 
-absl::StatusOr<EndOfBranches> FindEndOfBranches(const Location& dir, const History& history) {
-  EndOfBranches end;
-  if (!MayHaveBranches(history)) return end;
-  Catalog catalog{.histories = {history}};
-  std::vector<ArchiveFile*> unread;
-  for (ArchiveFile& file : catalog.histories.front().files) {
-    if (file.checked == Checked::kName && IsReadable(dir, file.name)) unread.push_back(&file);
+absl::StatusOr<EndOfBranches> FindEndOfBranches(const Location& dir, absl::Time now, History* history) {
+  // The header of each directory's last piece shows where and when its writer has ended.
+  std::map<uint64_t, const ArchiveFile*> last;
+  for (const ArchiveFile& file : history->files) {
+    if (!file.is_base()) last[file.name.directory_id] = &file;
   }
-  KEEL_RETURN_IF_ERROR(CheckFiles(dir, Checked::kHeader, unread));
-  SeparateBranches(&catalog);
+  const auto is_last = [&last](const ArchiveFile& file) { return last[file.name.directory_id] == &file; };
+  KEEL_RETURN_IF_ERROR(CheckHeaders(dir, history, is_last));
+  EndOfBranches end;
+  if (!MayHaveBranches(*history)) return end;
+  KEEL_RETURN_IF_ERROR(CheckHeaders(dir, history, [](const ArchiveFile&) { return true; }));
+  Catalog catalog{.histories = {*history}};
+  SeparateBranches(&catalog, now);
+  end.rewound = FindRewoundLosses(catalog);
   for (const History& branch : catalog.histories) {
     end.is_contested = end.is_contested || branch.is_contested();
     // Only the clocks say which side of a recovery is the abandoned one, so the other side must outlast it clearly.
@@ -112,17 +138,23 @@ absl::StatusOr<EndOfBranches> FindEndOfBranches(const Location& dir, const Histo
   return end;
 }
 
-// Reads the header of each directory's last piece, which shows where and when its writer has ended.
-absl::Status CheckLastPieces(const Location& dir, History* history) {
-  std::map<uint64_t, ArchiveFile*> last;
-  for (ArchiveFile& file : history->files) {
-    if (!file.is_base()) last[file.name.directory_id] = &file;
-  }
-  std::vector<ArchiveFile*> unread;
-  for (const auto& [directory, file] : last) {
-    if (file->checked == Checked::kName && IsReadable(dir, file->name)) unread.push_back(file);
-  }
-  return CheckFiles(dir, Checked::kHeader, unread);
+// Notes the last loss among the files that `base` replaces. A lost branch may reach beyond that base, and still need
+// them.
+absl::Status NoteLossBefore(const Location& dir, const ArchiveFile& base, const joining::Past& past, History* history,
+                            std::vector<LossNote>* notes) {
+  const auto is_before = [&base](const ArchiveFile& file) { return file.name.last_index < base.name.last_index; };
+  // After a late mount a member's numbers can go on just where a lost branch ends, so that the names show nothing.
+  if (!dir.is_bucket()) KEEL_RETURN_IF_ERROR(CheckHeaders(dir, history, is_before));
+  const KnownLog log(past);
+  FileList lost = UsableFilesOf(*history);
+  std::erase_if(lost, [&](const ArchiveFile* file) {
+    const bool is_later = !is_before(*file) && EndTime(file) > EndTime(&base) + kClockSkewMax;
+    const bool is_lost = log.Lacks(file->header) || log.OutlastsConsent(file);
+    return is_later || !is_lost || IsAccepted(*notes, history->cluster_id, file->header);
+  });
+  if (lost.empty()) return absl::OkStatus();
+  notes->push_back(LastLossOf(lost));
+  return WriteLossNote(dir, notes->back());
 }
 
 // Returns true if a copy of the base's directory has taken one of these bases within the retention period. A time in
@@ -134,20 +166,23 @@ bool HasBaseOfReturnedSide(const FileList& expired, const RetentionRule& rule) {
   });
 }
 
-absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, History* history, Pruned* pruned) {
+absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, History* history,
+                          std::vector<LossNote>* notes, Pruned* pruned) {
   std::optional<EndOfBranches> branches;
+  const auto is_held = [&] { return HasOpenLoss(*notes, rule.origin.cluster_id); };
   for (auto base = history->files.rbegin(); base != history->files.rend(); ++base) {
     if (!base->is_base() || base->name.directory_id != rule.origin.directory_id) continue;
     if (base->is_forbidden() && !pruned->has_base) return base->problem;
     if (!base->is_usable()) continue;
     pruned->has_base |= rule.stored_base <= EndTime(&*base) && EndTime(&*base) <= rule.last_base;
     const absl::Time newer_base = std::exchange(pruned->first_base, base->header.first.time);
-    const bool is_old = base->header.first.time <= rule.taken_by && base->header.running <= rule.running_by;
+    const bool is_old =
+        !is_held() && base->header.first.time <= rule.taken_by && base->header.running <= rule.running_by;
     const FileList expired = is_old ? FilesBefore(*history, base->name, rule.origin) : FileList();
     // The search may read every header. A bucket charges for that, so there it waits until files have expired.
     if (!branches.has_value() && (!dir.is_bucket() || !expired.empty())) {
-      KEEL_RETURN_IF_ERROR(CheckLastPieces(dir, history));
-      KEEL_ASSIGN_OR_RETURN(branches, FindEndOfBranches(dir, *history));
+      KEEL_ASSIGN_OR_RETURN(branches, FindEndOfBranches(dir, rule.now, history));
+      if (!is_held()) KEEL_RETURN_IF_ERROR(NoteLosses(dir, branches->rewound, notes));
       pruned->is_contested |= branches->is_contested;
     }
     if (!is_old) continue;
@@ -155,6 +190,8 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
     pruned->is_paused = !branches->Admits(&*base) || HasBaseOfReturnedSide(expired, rule);
     if (pruned->is_paused) continue;
     if (rule.may_remove && !rule.may_remove()) break;
+    KEEL_RETURN_IF_ERROR(NoteLossBefore(dir, *base, rule.past, history, notes));
+    if (is_held()) continue;
     // Verifies this base before removing older files, because restores will depend on it.
     KEEL_RETURN_IF_ERROR(CheckFile(dir, Checked::kContents, &*base));
     if (!base->is_usable()) {
@@ -172,21 +209,24 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
   return absl::OkStatus();
 }
 
-// No member may have looked at these files yet, and none does with --archive-command.
-absl::Status NoteUnaskedLosses(const Location& dir, Catalog* catalog) {
-  for (const History& history : catalog->histories) {
-    for (const LossNote& loss : FindUnaskedLosses(history)) {
-      if (IsAccepted(catalog->losses, loss)) continue;
-      KEEL_RETURN_IF_ERROR(WriteLossNote(dir, loss));
-      catalog->losses.push_back(loss);
-    }
-  }
-  return absl::OkStatus();
+joining::Past LastPastOf(const History& history, uint64_t directory_id) {
+  const auto last = std::find_if(history.files.rbegin(), history.files.rend(), [directory_id](const ArchiveFile& file) {
+    return file.name.directory_id == directory_id && file.is_usable() && !file.header.past.empty();
+  });
+  return last != history.files.rend() ? PastIn(last->header) : joining::Past();
+}
+
+absl::Status CheckNoOpenLoss(const std::vector<LossNote>& notes) {
+  const std::vector<LossNote> open = OpenLosses(notes);
+  if (open.empty()) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the expired files stay, because ", LossText(open.back()),
+                   "; restore them if you need them (docs/outage.md), then run `keelctl archive accept-loss`"));
 }
 
 }  // namespace
 
-absl::StatusOr<Pruned> PruneMember(const Location& dir, RetentionRule rule) {
+absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rule) {
   absl::StatusOr<Catalog> catalog = ScanArchive(dir, [&](const FileName& name) {
     // Skips the headers of current members' pieces, which are most of the files, and of other clusters' files.
     const bool is_known = name.kind == FileKind::kPiece && IsCurrentMember(rule.origin, name.directory_id);
@@ -200,30 +240,34 @@ absl::StatusOr<Pruned> PruneMember(const Location& dir, RetentionRule rule) {
   Pruned pruned;
   if (absl::IsNotFound(catalog.status())) return pruned;
   KEEL_RETURN_IF_ERROR(catalog.status());
-  if (HasOpenLoss(catalog->losses, rule.origin.cluster_id)) rule.taken_by = absl::InfinitePast();
-  for (History& history : catalog->histories) KEEL_RETURN_IF_ERROR(PruneHistory(dir, rule, &history, &pruned));
+  for (History& history : catalog->histories)
+    KEEL_RETURN_IF_ERROR(PruneHistory(dir, rule, &history, &catalog->losses, &pruned));
   pruned.has_gap = HasGapAfterNewestBase(*catalog, rule.origin.directory_id);
   return pruned;
 }
 
-absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by) {
+absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by, absl::Time now) {
   KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
-  if (OpenLosses(catalog.losses).empty()) KEEL_RETURN_IF_ERROR(NoteUnaskedLosses(dir, &catalog));
-  if (const std::vector<LossNote> open = OpenLosses(catalog.losses); !open.empty()) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("no file is removed, because ", LossText(open.back()),
-                     "; restore them if you need them (docs/outage.md), then run `keelctl archive accept-loss`"));
+  KEEL_RETURN_IF_ERROR(CheckNoOpenLoss(catalog.losses));
+  // No member may have looked at these files yet, and none does with --archive-command.
+  for (const History& history : catalog.histories) {
+    Catalog separated{.histories = {history}};
+    SeparateBranches(&separated, now);
+    KEEL_RETURN_IF_ERROR(NoteLosses(dir, FindUnaskedLosses(separated), &catalog.losses));
   }
+  KEEL_RETURN_IF_ERROR(CheckNoOpenLoss(catalog.losses));
   Pruned pruned;
   for (History& history : catalog.histories) {
     const auto newest = std::ranges::max_element(history.files, {}, [](const ArchiveFile& file) {
       return std::pair(file.is_usable() ? file.header.last.time : absl::InfinitePast(), file.name.last_index);
     });
     if (!newest->is_usable()) continue;
-    RetentionRule rule{.origin = newest->header.origin, .taken_by = taken_by};
+    RetentionRule rule{.origin = newest->header.origin, .taken_by = taken_by, .now = now};
     for (const uint64_t member : newest->header.origin.member_directories) {
       rule.origin.directory_id = member;
-      KEEL_RETURN_IF_ERROR(PruneHistory(dir, rule, &history, &pruned));
+      rule.past = LastPastOf(history, member);
+      KEEL_RETURN_IF_ERROR(PruneHistory(dir, rule, &history, &catalog.losses, &pruned));
+      KEEL_RETURN_IF_ERROR(CheckNoOpenLoss(catalog.losses));
     }
   }
   return pruned.files;

@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "proto/joining.pb.h"
 #include "server/upkeep/archive/catalog.h"
 
 namespace keel::server::archive {
@@ -28,6 +29,7 @@ struct RetentionRule {
   absl::Time stored_base = absl::InfinitePast();
   // It is asked after the listing, if files have expired. It may block, and must own all that it uses. It may be null.
   std::function<bool()> may_remove = nullptr;
+  joining::Past past = {};  // This is the latest that the member knows of its log.
 };
 
 struct Pruned {
@@ -39,11 +41,12 @@ struct Pruned {
   absl::Time first_base;      // When the member's oldest remaining base was taken, or the epoch if there is none.
 };
 
-// Nothing expires while a loss of the member's cluster awaits the operator (loss_notes.h).
-absl::StatusOr<Pruned> PruneMember(const Location& dir, RetentionRule rule);
+// Nothing expires while a loss of the member's cluster awaits the operator (loss_notes.h). It notes such a loss itself
+// if the member's log lacks an entry of the files before the base that stays.
+absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rule);
 
 // Removes, for every member, the files that precede its newest base snapshot taken by `taken_by`. Returns their number.
-// It notes the losses that the files alone show, and refuses while any loss awaits the operator.
-absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by);
+// It also notes the branches that were abandoned without a recovery, and refuses while any loss awaits the operator.
+absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by, absl::Time now);
 
 }  // namespace keel::server::archive

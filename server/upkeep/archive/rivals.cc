@@ -3,6 +3,7 @@
 #include <iterator>
 #include <utility>
 #include "server/upkeep/archive/contest.h"
+#include "server/upkeep/archive/known_log.h"
 
 namespace keel::server::archive {
 namespace {
@@ -113,6 +114,7 @@ bool Contradict(const FileList& a, const FileList& b) {
   FileList both;
   std::ranges::merge(a, b, std::back_inserter(both), {}, EndIndex, EndIndex);
   const auto contradicts = [](const ArchiveFile* before, const ArchiveFile* after) {
+    if (HaveForkedWithinTerm(before->header, after->header)) return true;
     Position position = before->header.last.position;
     const Position& next = after->header.last.position;
     if (before->header.is_encrypted || after->header.is_encrypted) position.hash = next.hash;

@@ -11,8 +11,12 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/status_macros.h"
+#include "server/cluster/joining/layout.h"
+#include "server/cluster/peer/ancestry.h"
+#include "server/cluster/peer/marks.h"
 #include "server/upkeep/archive/body_codec.h"
 #include "server/upkeep/archive/catalog.h"
+#include "server/upkeep/archive/known_log.h"
 #include "storage/state/medium.h"
 
 namespace keel::server::archive {
@@ -24,6 +28,7 @@ constexpr size_t kLogReadBytes = 1u << 20;
 // merged.
 constexpr size_t kPendingStampsMax = 1u << 17;
 constexpr int64_t kRevisionSkipMin = 100'000;
+constexpr absl::Duration kLeaderProcessWait = absl::Seconds(3);
 
 // These two apply with ArchiverOptions::is_quiet_when_idle.
 constexpr absl::Duration kIdlePieceInterval = absl::Hours(1);
@@ -85,7 +90,7 @@ void Sealer::Poll() {
   if (!is_open_ && seal_retry_.IsDue(options_.clock->Now())) seal_retry_.Record(Open(), options_.clock->Now());
   if (!is_open_) return;
   TakeStamps();
-  if (IsAnnounced()) {
+  if (IsAnnounced() && !AwaitsLeaderProcess()) {
     if (CollectJob()) StartJob();
     Seal(/*everything=*/false);
   }
@@ -163,6 +168,16 @@ bool Sealer::IsAnnounced() {
   return is_announced_;
 }
 
+bool Sealer::AwaitsLeaderProcess() {
+  const absl::Time now = options_.clock->Now();
+  const uint64_t term = parts_.store->applied().term;
+  if (std::exchange(awaited_term_, term) != term && now >= awaited_until_) awaited_until_ = now + kLeaderProcessWait;
+  if (now >= awaited_until_) return false;
+  const joining::Ancestry ancestry = options_.ancestry();
+  if (ancestry.terms().empty() || LeaderOf(ancestry, term) != 0) awaited_until_ = now;
+  return now < awaited_until_;
+}
+
 Origin Sealer::OwnOrigin() const {
   Origin origin{.cluster_id = options_.cluster_id,
                 .directory_id = options_.directory_id,
@@ -173,6 +188,17 @@ Origin Sealer::OwnOrigin() const {
     if (id != 0 && id != options_.directory_id) origin.member_directories.push_back(id);
   }
   return origin;
+}
+
+joining::Past Sealer::OwnPast() const { return PastOf(options_.ancestry(), LayoutOf(*parts_.store)); }
+
+// Adds what the header says about its writer.
+void Sealer::Sign(const joining::Past& past, FileHeader* header) const {
+  header->origin = OwnOrigin();
+  header->writer_process = options_.process;
+  header->leader_process = LeaderOf(past.ancestry(), header->last.position.term);
+  header->marks = MarksOfEnd(header->last.position.index, past.ancestry().marks()).SerializeAsString();
+  if (header->kind == FileKind::kBase || HasNews(sealed_past_, past)) header->past = past.SerializeAsString();
 }
 
 void Sealer::TakeStamps() {
@@ -281,14 +307,16 @@ absl::Status Sealer::SealPiece() {
     BreakChain(filled);
     return absl::OkStatus();
   }
-  FileHeader header{.origin = OwnOrigin(), .sequence = next.next_sequence++, .running = next.running};
-  header.leader_process = options_.leader_process(piece.last().position.term);
+  FileHeader header{.sequence = next.next_sequence++, .last = piece.last(), .running = next.running};
+  joining::Past past = OwnPast();
+  Sign(past, &header);
   std::string bytes = piece.Finish(&header);
   next.sealed = header.last;
   if (!options_.recipients.empty()) KEEL_RETURN_IF_ERROR(EncryptFile(options_.recipients, &header, &bytes));
   Uploader::File file{.name = FileName::Of(header), .bytes = bytes.size()};
   KEEL_RETURN_IF_ERROR(spool_.SavePiece(file.name, bytes, next));
   progress_ = next;
+  sealed_past_ = std::move(past);
   for (size_t i = 0; i < stamps; ++i) {
     if (!pending_[i].is_idle) file.oldest_change = std::min(file.oldest_change, pending_[i].at);
   }
@@ -335,8 +363,7 @@ void Sealer::StartJob() {
   if (IsBaseDue()) TakeCheckpointIfPossible();
   BaseWriter::Job job{.base = std::exchange(checkpoint_, std::nullopt)};
   if (job.base.has_value()) {
-    job.base->header.origin = OwnOrigin();
-    job.base->header.leader_process = options_.leader_process(job.base->header.last.position.term);
+    Sign(OwnPast(), &job.base->header);
     Seal(/*everything=*/true);  // Seals the entries before the base, or the archive would seem to have a gap.
   }
   // Schedules retention even if nothing expires, because it also detects a directory that has lost files.
@@ -351,6 +378,7 @@ void Sealer::StartJob() {
                      .now = time_of_day,
                      .last_base = job.base.has_value() ? job.base->header.first.time : progress_.base_taken};
     job.retention->stored_base = std::min(job.retention->last_base, progress_.base_taken);
+    job.retention->past = OwnPast();
     if (options_.guard_retention) job.retention->may_remove = options_.guard_retention();
   }
   has_job_ = job.base.has_value() || job.retention.has_value();

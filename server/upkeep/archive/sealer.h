@@ -63,7 +63,11 @@ class Sealer {
   // Returns true once the replicated state lists this member's data directory id. Archiving waits for that, so that the
   // files of members that join later name this member, and a restore can tell that they are from one cluster.
   bool IsAnnounced();
+  // Returns true for a few seconds while the leader of the applied term is unknown. An observer has to ask for it.
+  bool AwaitsLeaderProcess();
   Origin OwnOrigin() const;
+  joining::Past OwnPast() const;
+  void Sign(const joining::Past& past, FileHeader* header) const;
 
   void TakeStamps();
   std::vector<Moment> PendingMoments() const;
@@ -97,7 +101,10 @@ class Sealer {
   Progress progress_;
   absl::Time running_since_;    // The start of archiving, shifted to exclude the member's downtime.
   std::vector<Stamp> pending_;  // The apply timestamps that are not in an archive file yet, in index order.
+  joining::Past sealed_past_;   // The member knew this when it sealed its last piece.
   bool is_announced_ = false;
+  uint64_t awaited_term_ = 0;
+  absl::Time awaited_until_ = absl::InfinitePast();
   std::optional<BaseWriter::Base> checkpoint_;  // A checkpoint that the base writer has not been given yet.
   bool has_job_ = false;
   absl::Time sealed_at_ = absl::InfinitePast();

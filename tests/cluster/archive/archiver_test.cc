@@ -5,7 +5,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "server/cluster/joining/layout.h"
+#include "server/cluster/peer/live_ancestry.h"
+#include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/lost_side.h"
 #include "server/upkeep/archive/retention.h"
 #include "tests/cluster/archive/rig.h"
 
@@ -417,14 +421,208 @@ TEST_F(RetentionTest, RemovesFilesOfFormerMembersOnly) {
   EXPECT_GT(WindowAge(), absl::Seconds(325));
 }
 
+// The member's log has another leader's entries where the files of a former member end. No pause shows that.
+enum class Consent { kNone, kBeforeTheWrites, kAfterTheWrites };
+class LostBranchRetentionTest : public RetentionTest, public ::testing::WithParamInterface<Consent> {};
+
+TEST_P(LostBranchRetentionTest, RemovesWhatTheLogRulesOutOnlyAfterARecovery) {
+  TestMember leaves(&world_, 3, 0xd3);
+  for (TestMember* member : {&n1_, &leaves}) member->Start();
+  RunFor(1, {&n1_, &leaves});
+  const uint64_t kept = world_.last_index();
+  absl::Time recovered = world_.time_of_day();
+  RunFor(2, {&n1_, &leaves});
+  const bool has_consent = GetParam() == Consent::kAfterTheWrites;
+  if (has_consent) recovered = world_.time_of_day();
+  const int64_t reached = world_.revision();
+  n1_.Stop();
+  std::filesystem::remove_all(n1_.options.data_dir + "/archive");
+  for (const std::string& path : Files("")) {
+    if (path.find("d1-") != std::string::npos) std::filesystem::remove(path);
+  }
+  world_.NewTerm();
+  world_.RemoveThirdMember();
+  joining::LayoutChange change;
+  change.mutable_rollback()->set_id(1);
+  change.mutable_rollback()->set_revision(reached + 1);
+  change.mutable_rollback()->set_is_unasked(GetParam() == Consent::kNone);
+  world_.Commit(LayoutCommand(change));
+  n1_.options.ancestry = [this, kept, recovered] {
+    const raft::TermRun runs[] = {{.first = raft::Index(2), .term = raft::Term(2)},
+                                  {.first = raft::Index(kept + 1), .term = raft::Term(world_.term)}};
+    joining::Ancestry ancestry = AncestryOfLog(runs, raft::Index(world_.last_index()));
+    for (joining::Ancestry::Term& term : *ancestry.mutable_terms()) term.set_began_at(absl::ToUnixMicros(recovered));
+    return ancestry;
+  };
+  n1_.Start();
+  RunFor(25, {&n1_});
+  EXPECT_THAT(MemberNames(OnlyHistory()), SizeIs(has_consent ? 1 : 2));
+  EXPECT_THAT(Files(absl::StrCat("-", reached, "-", IdText(0), ".found")), SizeIs(has_consent ? 0 : 1));
+}
+
+INSTANTIATE_TEST_SUITE_P(Consents, LostBranchRetentionTest,
+                         testing::Values(Consent::kNone, Consent::kBeforeTheWrites, Consent::kAfterTheWrites));
+
+// Another world runs the same processes up to the snapshot of their memory, and then takes the writes that get lost.
+class RewoundRetentionTest : public RetentionTest, public ::testing::WithParamInterface<int> {
+ protected:
+  void SetUp() override {
+    n1_.options.process = 7;
+    n1_.Start();
+    n1_.Run(absl::Seconds(15));
+  }
+
+  // Returns the last revision that is lost.
+  int64_t Lose(const std::string& key, int writes, absl::Duration apart = absl::Seconds(10)) {
+    World lost;
+    TestMember original(&lost, 1, 0xd1);
+    original.options.process = 7;
+    original.Start();
+    original.Run(absl::Seconds(15));
+    original.clock_error = clock_of_lost_ + absl::Microseconds(writes);  // Real runs do not agree to the microsecond.
+    for (int i = 0; i < writes; ++i) {
+      lost.Commit(PutOf(key, "v"));
+      original.CatchUp();
+      original.Run(apart);
+    }
+    using enum std::filesystem::copy_options;
+    std::filesystem::copy(original.options.dir, archive_, recursive | skip_existing);
+    return lost.revision();
+  }
+
+  void GoOn() {
+    n1_.clock_error = absl::Seconds(GetParam());
+    for (int i = 0; i < 20; ++i) Write("new");
+    RunFor(30, {&n1_});
+    n1_.clock_error += absl::Hours(25);  // Sides with the same times contest each other for a day.
+    RunFor(5, {&n1_});
+  }
+
+  void AcceptLoss(int64_t revision, const std::vector<std::string>& pieces) {
+    EXPECT_THAT(Files(".piece"), testing::IsSupersetOf(pieces));
+    const std::vector<LossNote> open = OpenLosses(ListLossNotes(archive_).value_or(std::vector<LossNote>()));
+    ASSERT_THAT(open, testing::Not(IsEmpty()));
+    EXPECT_EQ(open.back().revision, revision);
+    const absl::StatusOr<RestoredFromArchive> restored = Restore(ToEnd(), {.archived_by = open.back().archived_by});
+    ASSERT_OK(restored);
+    EXPECT_EQ(restored->reached.position.revision, revision);
+    ASSERT_OK(AcceptLastLoss(archive_));
+    RunFor(25, {&n1_});
+  }
+
+  absl::Time LastOwnTime() const {
+    const Catalog catalog = ScanArchive(archive_, [](const FileName&) { return Checked::kHeader; }).value_or(Catalog());
+    return EndTime(std::ranges::max(UsableFilesOf(catalog.histories.at(0)), {}, EndTime));
+  }
+
+  absl::Duration clock_of_lost_;
+};
+
+TEST_P(RewoundRetentionTest, KeepsTheWritesOfALeaderThatWasSetBackWithItsMemory) {
+  const int64_t lost = Lose("lost", 4);
+  const std::vector<std::string> pieces = Files(".piece");
+  GoOn();
+  AcceptLoss(lost, pieces);
+  EXPECT_THAT(Files(".piece"), testing::Each(testing::Not(testing::AnyOfArray(pieces))));
+}
+
+TEST_P(RewoundRetentionTest, EachReturnToOneSnapshotNeedsItsOwnConsent) {
+  const int64_t longer = Lose("longer", 5);
+  const int64_t shorter = Lose("shorter", 3, absl::Seconds(9));
+  const std::vector<std::string> pieces = Files(".piece");
+  GoOn();
+  AcceptLoss(longer, pieces);
+  AcceptLoss(shorter, pieces);
+  EXPECT_THAT(Files(".piece"), testing::Each(testing::Not(testing::AnyOfArray(pieces))));
+}
+
+TEST_P(RewoundRetentionTest, TheTimeOfANoteSelectsOneOfTwoBranchesThatEndAtTheSameEntry) {
+  const int64_t revision = Lose("first", 3, absl::Seconds(12));
+  const absl::Time first = LastOwnTime();
+  clock_of_lost_ = absl::Minutes(1);
+  Lose("second", 3, absl::Seconds(9));
+  const absl::Time second = LastOwnTime();
+  GoOn();
+  for (const absl::Time time : {first, second}) {
+    const absl::StatusOr<Catalog> catalog = ScanArchive(archive_, [](const FileName&) { return Checked::kHeader; });
+    ASSERT_OK(catalog);
+    const std::optional<LostSide> side =
+        FindSideOfLoss(*catalog, {.archived_by = time, .revision = revision, .process = 7});
+    EXPECT_EQ(side.has_value() ? EndTime(side->end) : absl::InfinitePast(), time);
+  }
+}
+
+TEST_P(RewoundRetentionTest, TheContestEndsAlsoIfAnotherMemberArchivesOnInTheSameTerm) {
+  Lose("lost", 4);
+  for (int i = 0; i < 20; ++i) Write("new");
+  RunFor(3, {&n1_});
+  TestMember successor(&world_, 2, 0xd2);
+  successor.Start();
+  RunFor(1, {&successor});
+  const auto is_contested = [this] {
+    Catalog catalog = ScanArchive(archive_, [](const FileName&) { return Checked::kHeader; }).value_or(Catalog());
+    SeparateBranches(&catalog, absl::InfiniteFuture());
+    return std::ranges::any_of(catalog.histories, &History::is_contested);
+  };
+  EXPECT_TRUE(is_contested());
+  successor.clock_error = absl::Hours(25) + absl::Seconds(GetParam());
+  RunFor(2, {&successor});
+  EXPECT_FALSE(is_contested());
+}
+
+// The parameter is the number of seconds by which the clock jumps after the return.
+INSTANTIATE_TEST_SUITE_P(Clocks, RewoundRetentionTest, testing::Values(0, 60, 3600));
+
+// Returns the ancestry of a leader that has heard its peer for the last time at the entry `heard`.
+joining::Ancestry AncestryOf(const World& world, uint64_t heard) {
+  LiveAncestry ancestry;
+  ancestry.NoteElection(raft::Term(world.term), 7);
+  for (const raft::Entry& entry : world.entries) {
+    EXPECT_TRUE(ancestry.NoteCommitted(entry.id.index, entry.id, {&entry, 1}).ok());
+    if (entry.id.index.value() == heard) ancestry.NoteHeard(raft::MemberId(3));
+  }
+  joining::Ancestry result = ancestry.Get();
+  result.mutable_terms(0)->clear_began_at();
+  return result;
+}
+
+TEST_F(RetentionTest, KeepsTheWritesOfAFormerMemberWhoseLeaderWasSetBackWithItsMemory) {
+  World lost;
+  TestMember leader(&lost, 1, 0xd1);
+  TestMember archivist(&lost, 3, 0xd3);
+  TestMember twin(&world_, 3, 0xd3);
+  leader.options.dir += "-unused";
+  twin.options.dir += "-unused";
+  archivist.options.process = 3;
+  archivist.options.ancestry = [&lost] { return AncestryOf(lost, 0); };
+  n1_.options.process = 7;
+  n1_.options.ancestry = [this] { return AncestryOf(world_, 3); };
+  for (TestMember* const member : {&leader, &archivist, &n1_, &twin}) member->Start();
+  for (int i = 0; i < 3; ++i) {
+    lost.Commit(PutOf("lost", "v"));
+    archivist.CatchUp();
+    archivist.Run(absl::Seconds(10));
+  }
+  std::filesystem::create_directories(archive_);
+  std::filesystem::copy(archivist.options.dir, archive_);
+  const std::vector<std::string> pieces = Files(".piece");
+  world_.clock.Advance(absl::Minutes(1));
+  for (int i = 0; i < 300; ++i) world_.Commit(PutOf("new", "v"));
+  world_.RemoveThirdMember();
+  RunFor(30, {&n1_});
+  EXPECT_THAT(Files(".piece"), testing::IsSupersetOf(pieces));
+  EXPECT_THAT(Files(absl::StrCat("-", lost.revision(), "-", IdText(3), ".found")), SizeIs(1));
+}
+
 TEST_F(RetentionTest, PruneAppliesTheRuleToWhatACommandStored) {
   n1_.options.retention = absl::ZeroDuration();
   StartWithBase();
   RunFor(30, {&n1_});
   EXPECT_GT(WindowAge(), absl::Seconds(300));
-  EXPECT_GT(PruneArchive(archive_, world_.time_of_day() - absl::Seconds(100)).value_or(0), 20u);
+  const absl::Time now = world_.time_of_day();
+  EXPECT_GT(PruneArchive(archive_, now - absl::Seconds(100), now).value_or(0), 20u);
   EXPECT_THAT(WindowAge(), AllOf(testing::Ge(absl::Seconds(100)), testing::Le(absl::Seconds(160))));
-  ASSERT_OK(PruneArchive(archive_, absl::InfiniteFuture()));
+  ASSERT_OK(PruneArchive(archive_, absl::InfiniteFuture(), now));
   EXPECT_THAT(Files(".base"), SizeIs(1));
   ExpectRestores(ToEnd(), world_.last_index());
 }

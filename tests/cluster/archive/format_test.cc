@@ -5,7 +5,10 @@
 
 #include "absl/strings/escaping.h"
 #include "base/random.h"
+#include "server/cluster/joining/layout.h"
+#include "server/cluster/peer/marks.h"
 #include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/known_log.h"
 #include "server/upkeep/archive/shell/shell_command.h"
 #include "server/upkeep/archive/timeline.h"
 #include "tests/cluster/archive/rig.h"
@@ -62,21 +65,54 @@ TEST(ArchiveFormatTest, APieceHasTheseBytesAndThisName) {
   EXPECT_EQ(piece->entries[1].payload.view(), "put");
 }
 
-TEST(ArchiveFormatTest, TheLeadersProcessHasTheBytesOfTwoFurtherDirectories) {
+TEST(ArchiveFormatTest, TheAnnexHasTheBytesOfFurtherDirectories) {
   FileHeader header;
   SamplePiece(&header);
   FileHeader as_released = header;
-  as_released.origin.member_directories = {0xd1, 0xd1, 0x77};
+  as_released.origin.member_directories = {0xd1, 0xd1, 0x66 ^ (0xd1 * 3), 0x77 ^ (0xd1 * 5), 0x626102 ^ (0xd1 * 7)};
+  header.writer_process = 0x66;
   header.leader_process = 0x77;
-  const std::string bytes = EncodeHeader(header);
-  EXPECT_EQ(bytes, EncodeHeader(as_released));
-  std::string_view rest = bytes;
-  EXPECT_TRUE(TakeHeader(&rest).value_or(FileHeader()) == header);
+  header.past = "ab";
+  EXPECT_EQ(EncodeHeader(header), EncodeHeader(as_released));
+  as_released.origin.member_directories.push_back(1);  // A later version may have further fields.
+  for (const FileHeader& each : {header, as_released}) {
+    const std::string bytes = EncodeHeader(each);
+    std::string_view rest = bytes;
+    EXPECT_TRUE(TakeHeader(&rest).value_or(FileHeader()) == each);
+  }
+}
+
+TEST(ArchiveFormatTest, TheLargestPastFitsIntoAHeader) {
+  joining::Ancestry ancestry;
+  joining::Layout layout;
+  for (int i = 0; i < 5000; ++i) {
+    joining::Ancestry::Term& term = *ancestry.add_terms();
+    term.set_term(UINT64_MAX);
+    term.set_first_index(UINT64_MAX);
+    term.set_last_index(UINT64_MAX);
+    term.set_leader_process(1);
+    term.set_began_at(-1);
+    joining::Rollback rollback;
+    rollback.set_id(1);
+    rollback.set_index(UINT64_MAX);
+    rollback.set_revision(INT64_MAX);
+    rollback.set_kept_revision(INT64_MAX);
+    rollback.set_grace_millis(INT64_MAX);
+    AddRollback(rollback, &layout);
+  }
+  for (uint64_t index = UINT64_MAX - 5000; index != 0; ++index) {
+    AddMark({.id = {raft::Term(1), raft::Index(index)}, .payload = raft::Payload("x")}, ancestry.mutable_marks());
+    if (index % 50 == 0) SetAnchor(index, index, ancestry.mutable_marks());
+  }
+  FileHeader header{.origin = {.member_name = std::string(255, 'n'), .member_directories = std::vector<uint64_t>(256)}};
+  header.past = PastOf(ancestry, layout).SerializeAsString();
+  header.marks = std::string(size_t{128} * 18, 'm');  // An end has two marks for each bit of its index.
+  EXPECT_LT(EncodeHeader(header).size(), kHeaderBytesMax);
 }
 
 TEST(ArchiveFormatTest, ANoteOfALossHasThisName) {
-  const LossNote note{0xc1, absl::FromUnixMicros(5), absl::FromUnixMicros(9), 17};
-  const std::string name = "lost-00000000000000c1-5-9-17.found";
+  const LossNote note{0xc1, absl::FromUnixMicros(5), absl::FromUnixMicros(9), 17, 0x77};
+  const std::string name = "lost-00000000000000c1-5-9-17-0000000000000077.found";
   EXPECT_EQ(note.ToString(), name);
   EXPECT_TRUE(LossNote::Parse(name) == note);
   for (const std::string& other : {name + ".gz", "." + name, name + "s", "x" + name, std::string("lost+found")})

@@ -115,6 +115,48 @@ class Mounts(Case):
         serve()
         self.await_volume(server, *after_mounting("--bind bound volume"), env=env)
 
+    def test_a_late_volume_with_the_real_cluster_is_not_passed_over(self):
+        server = Server(self)
+        self.assertTrue(server.start(env={"CACHE_DIRECTORY": os.path.abspath("former host")}))
+        server.do("put", "real", "1")
+        server.stop()
+        os.rename(server.name, "volume")
+        self.assertTrue(server.start(*UNSHARE))
+        server.do("user", "add", "someone:password")  # This write does not move the revision.
+        enter = "nsenter", f"--target={server.process.pid}", "--user", "--mount", "--preserve-credentials", "--wd"
+        self.assertEqual(run(*enter, "mount", "--bind", "volume", server.name).returncode, 0)
+        note = eventually(lambda: re.search(r"Either choice loses any writes.* or remove (\S+) to keep this one", server.log()))[1]
+        eventually(lambda: "loses nothing unless that log says so" in server.ctl("--command-timeout=1s", "doctor").text)
+        eventually(lambda: run(*enter, "umount", server.name).returncode == 0)
+        eventually(lambda: server.ctl("user", "list").text == "someone\n")
+        self.assertEqual(run(*enter, "mount", "--bind", "volume", server.name).returncode, 0)
+        eventually(lambda: len(re.findall("the member is waiting.*Either choice", server.log())) > 1)
+        os.remove(note)
+        eventually(lambda: server.ctl("get", "real").text == "real\n1\n")
+
+    def test_a_waiting_member_leaves_the_files_of_a_late_volume_alone(self):
+        a, b = members = introduce([Server(self) for _ in range(2)])
+        for member in members:
+            member.launch()
+        a.await_ready()
+        a.stop()
+        shutil.copytree(a.name, "older")
+        for _ in range(2):
+            self.assertTrue(a.start(), a.log())
+            a.do("put", "later", "1")
+            a.stop()
+        b.stop()
+        os.rename(a.name, "volume")
+        os.rename("older", a.name)
+        a.launch(*UNSHARE)
+        eventually(lambda: "the member is waiting" in a.log()[a.log_start :])
+        enter = "nsenter", f"--target={a.process.pid}", "--user", "--mount", "--preserve-credentials", "--wd"
+        self.assertEqual(run(*enter, "mount", "--bind", "volume", a.name).returncode, 0)
+        eventually(lambda: re.search('"msg":"recovered"|cannot open', a.log()[a.log_start :]))
+        self.assertNotIn("cannot open", a.log()[a.log_start :])
+        self.assertTrue(b.start(), b.log())
+        eventually(lambda: a.ctl("get", "later").text == "later\n1\n")
+
     def test_a_missing_mount_is_neither_repaired_nor_recovered_from(self):
         a, b, c = introduce([Server(self, "--wal-dir={name}.wal/log", "--election-timeout=500", "--heartbeat-interval=50") for _ in range(3)])
         for name in "data", "log", a.name, b.name + ".wal":

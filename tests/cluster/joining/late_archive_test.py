@@ -10,14 +10,13 @@ from backups import restore_flags
 from harness import KEELCTL, must, remove_note, run, write
 from members import listed, lose
 from older_copies_test import copy, put_back, revision, without_notes
-from outage_test import QUICK, OutageCase, kill
+from outage_test import QUICK, OutageCase, accept_any_loss, kill
 
 FLAGS = "--archive-dir=archive", "--archive-interval=100ms"
 PASSED_OVER = "keel_archive_passed_over_info"
 HELD = "keel_archive_held"
 BRIEF = "--archive-base-interval=1s", "--archive-retention=1s"
-# After a late mount the new files can go on where the lost ones end, and the member then names an earlier revision.
-ANY_REVISION = r"\d+"
+PRUNE = KEELCTL, "archive", "prune", "archive", "--retention=1ms"
 
 
 def take_archive_down():
@@ -40,9 +39,16 @@ def bring_archive_back(*members):
         member.resume()
 
 
+def by_command():
+    """Makes an empty archive, and returns the flags with which a command fills it."""
+    shutil.rmtree("archive", ignore_errors=True)
+    os.mkdir("archive")
+    return f"--archive-command=cp %p {os.getcwd()}/archive/%f", FLAGS[1]
+
+
 def last_leader(member):
     """Returns the process that has committed the member's last entry, as far as the member knows."""
-    return pathlib.Path(member.name, "APPLIED").read_bytes()[24:32]
+    return pathlib.Path(member.settings["data-dir"], "APPLIED").read_bytes()[24:32]
 
 
 class ArchiveCase(OutageCase):
@@ -123,18 +129,18 @@ class LateArchiveTest(ArchiveCase):
     def test_the_retention_keeps_the_writes_behind_a_late_mount(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
         a.set("--archive-base-interval=1s", "--archive-retention=2s")
-        self.roll_back([a], unmount_archive)
+        reached = self.roll_back([a], unmount_archive)
         lost = set(os.listdir("away"))
         self.archive(a, "new", 30)
         bring_archive_back(a)
-        self.finds(ANY_REVISION, a)
+        self.finds(reached, a)
         self.wait(lambda: self.put(a, "new") or len(glob.glob("archive/*.base")) > 6)
         self.assertLessEqual({name for name in lost if not name.startswith(".")}, set(os.listdir("archive")))
 
     def test_many_starts_and_expired_bases_before_the_mount_hide_no_write(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
         a.set(*BRIEF)
-        self.roll_back([a], unmount_archive)
+        reached = self.roll_back([a], unmount_archive)
         lost = {name for name in os.listdir("away") if not name.startswith(".")}
         for _ in range(20):
             a.stop()
@@ -144,15 +150,15 @@ class LateArchiveTest(ArchiveCase):
         a.pause()
         shutil.copytree("archive", "away", dirs_exist_ok=True)
         bring_archive_back(a)
-        self.finds(ANY_REVISION, a)
+        self.finds(reached, a)
         self.assertLessEqual(lost, set(os.listdir("archive")))
 
     def test_both_sides_of_a_late_mount_can_be_restored(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
-        self.roll_back([a], unmount_archive)
+        reached = self.roll_back([a], unmount_archive)
         self.archive(a, "new", 10)
         bring_archive_back(a)
-        self.assertEqual(self.restored_keys(self.finds(ANY_REVISION, a)), ["early", "kept"])
+        self.assertEqual(self.restored_keys(self.finds(reached, a)), ["early", "kept"])
         self.wait(lambda: len(glob.glob("archive/*.base")) > 1)
         self.assertIn("name a later time", run(KEELCTL, "restore", "--from=archive", "--archived-by=@1", "--data-dir=x").text)
 
@@ -164,6 +170,44 @@ class LateArchiveTest(ArchiveCase):
             self.finds(reached, a)
             self.move_copy_into_place(a)
 
+    def test_two_returns_to_one_copy_are_restored_and_accepted_one_by_one(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        self.archive(a, "early")
+        a.stop()
+        shutil.copytree(a.name, "first")
+        reached = {}
+        for key, count in ("smaller", 5), ("larger", 20):
+            self.launch(a)
+            if reached:
+                bring_archive_back(a)
+            for _ in range(count):
+                self.put(a, key)
+            reached[key] = revision(a)
+            self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
+            lose(a)
+            remove_note(a.name)
+            shutil.copytree("first", a.name)
+            take_archive_down()
+        bring_archive_back(*self.launch(a))
+        for key in "larger", "smaller":
+            self.assertEqual(self.restored_keys(self.finds(reached[key], a)), ["early", key])
+            self.wait(accept_any_loss)
+
+    def test_a_restore_is_no_consent_to_lose_the_writes_of_its_first_start(self):
+        old, a = (self.static(1, *FLAGS, *BRIEF)[0] for _ in range(2))
+        self.launch(old)[0].do("snapshot", "save", "backup")
+        kill(old)
+        shutil.rmtree("archive")
+        must(KEELCTL, "snapshot", "restore", "backup", "--advance-revision", *restore_flags(a))
+        shutil.copytree(a.name, a.name + ".copy")
+        a.set("--archive-retention=0")
+        reached = self.archive(*self.launch(a), "kept", 10)
+        kill(a)
+        take_archive_down()
+        a.set(*BRIEF)
+        bring_archive_back(*self.launch(*without_notes(a)))
+        self.wait(lambda: self.put(a, "new") or glob.glob(f"archive/lost-*-{reached}-*.found"))
+
     def test_nobody_prunes_until_the_loss_is_accepted_for_all_members(self):
         a, b, c = members = self.launch(*self.static(3, *FLAGS))
         reached = self.roll_back(members, take_archive_down)
@@ -171,7 +215,7 @@ class LateArchiveTest(ArchiveCase):
         bring_archive_back(a, b)
         self.finds(reached, a, b)
         self.wait(lambda: f"lacks writes at revision {reached}," in run(KEELCTL, "archive", "status", "archive").text)
-        self.assertIn("run `keelctl archive accept-loss`", run(KEELCTL, "archive", "prune", "archive", "--retention=1ms").text)
+        self.assertIn("run `keelctl archive accept-loss`", run(*PRUNE).text)
         self.accept_loss(a, b)
         self.assertIn("awaits your consent", run(KEELCTL, "archive", "accept-loss", "archive").text)
         must(KEELCTL, "archive", "prune", "archive", "--retention=1h")
@@ -183,14 +227,14 @@ class LateArchiveTest(ArchiveCase):
 
     def test_a_later_recovery_hides_no_loss_and_a_note_outlasts_its_member(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
-        self.roll_back([a], unmount_archive)
+        reached = self.roll_back([a], unmount_archive)
         self.archive(a, "new", 3)
         a.stop()
         a.set(*BRIEF, "--force-new-cluster")
         self.archive(*self.launch(a), "recovered")
         lost = {name for name in os.listdir("away") if not name.startswith(".")}
         bring_archive_back(a)
-        self.finds(ANY_REVISION, a)
+        self.finds(reached, a)
         self.wait(lambda: self.put(a, "new") or len(glob.glob("archive/*.base")) > 6)
         self.assertLessEqual(lost, set(os.listdir("archive")))
 
@@ -216,38 +260,70 @@ class LateArchiveTest(ArchiveCase):
         self.wait(lambda: self.put(a, "new") or not lost <= set(glob.glob("archive/*")))
 
     def test_prune_notes_the_losses_behind_an_archive_command_and_each_needs_its_consent(self):
-        os.mkdir("archive")
-        (a,) = self.launch(*self.static(1, f"--archive-command=cp %p {os.getcwd()}/archive/%f", FLAGS[1]))
+        (a,) = self.launch(*self.static(1, *by_command()))
         reached = []
         for _ in range(2):
             reached.append(self.roll_back([a], lambda: None))
             self.archive(a, "new", 20)
             self.move_copy_into_place(a)
-        prune = KEELCTL, "archive", "prune", "archive", "--retention=1ms"
         for each in reversed(reached):
-            self.assertIn(f"lacks writes at revision {each},", run(*prune).text)
+            self.assertIn(f"lacks writes at revision {each},", run(*PRUNE).text)
             self.assertRegex(must(KEELCTL, "archive", "accept-loss", "archive").decode(), f"accepted: .* revision {each},")
-        must(*prune)
+        must(*PRUNE)
 
-    def test_a_member_that_has_missed_a_rollback_on_purpose_ends_no_session(self):
-        a, b, c = members = self.launch(*self.static(3, *FLAGS))
-        self.archive(a, "early")
+    def ends_sessions_after_missed_rollback(self, flags, consent):
+        """Sets three members back, lets `consent` start two of them, and then starts the third."""
+        a, b, c = members = self.launch(*self.static(3, *flags))
+        self.put(a, "early")
         for member in members:
             member.stop()
         for member in members:
             shutil.copytree(member.name, member.name + ".copy")
-        self.archive(self.launch(*members)[2], "kept", 40)
-        kill(*members)
-        without_notes(*members)
-        for flag in "--archive-dir=", FLAGS[0]:
-            kill(a, b)
-            a.set(flag)
-            b.set(flag)
-            self.launch(a, b)
+        self.launch(*members)
+        for _ in range(40):
+            self.put(c, "kept")
+        for member in members:
+            member.stop()
+        consent(a, b, c)
         lease = a.call("lease/grant", TTL=600)["ID"]
         before = revision(a)
         self.put(*self.launch(c), "new")
-        self.assertEqual((revision(a), a.call("lease/keepalive", ID=lease)["result"].get("TTL")), (before + 1, "600"))
+        has_ended = revision(a) != before + 1
+        self.assertEqual(a.call("lease/keepalive", ID=lease)["result"].get("TTL"), None if has_ended else "600")
+        kill(*members)
+        return has_ended
+
+    def test_a_member_that_has_missed_a_rollback_ends_the_sessions_unless_that_was_on_purpose(self):
+        def leave_archive_out(a, b, c):
+            without_notes(a, b, c)
+            for flag in "--archive-dir=", FLAGS[0]:
+                kill(a, b)
+                a.set(flag)
+                b.set(flag)
+                self.launch(a, b)
+
+        def remove_notes(a, b, c):
+            put_back(a, b, c)
+            remove_note(a.name)
+            remove_note(b.name)
+            self.launch(a, b)
+
+        def move_to_new_hosts(a, b, c):
+            put_back(c)
+            self.launch(*without_notes(a, b))
+
+        def move_and_pass_the_lost_entries(a, b, c):
+            move_to_new_hosts(a, b, c)
+            for _ in range(3):  # A lower term would show the loss by itself.
+                kill(a, b)
+                self.launch(a, b)
+            for _ in range(60):
+                self.put(a, "new")
+
+        self.assertFalse(self.ends_sessions_after_missed_rollback(FLAGS, leave_archive_out))
+        self.assertFalse(self.ends_sessions_after_missed_rollback((), remove_notes))
+        self.assertTrue(self.ends_sessions_after_missed_rollback((), move_to_new_hosts))
+        self.assertTrue(self.ends_sessions_after_missed_rollback((), move_and_pass_the_lost_entries))
 
     def test_one_lost_write_without_a_revision_is_found(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
@@ -263,20 +339,44 @@ class LateArchiveTest(ArchiveCase):
         self.finds(reached, a)
 
     def test_one_older_machine_of_a_sound_cluster_finds_nothing(self):
-        a, b, c = members = self.static(3)
-        a.set(*FLAGS, *BRIEF)
+        for meanwhile in lambda _: None, self.outlast_files:
+            shutil.rmtree("archive", ignore_errors=True)
+            a, *_ = members = self.static(3)
+            a.set(*FLAGS, *BRIEF)
+            self.archive(self.launch(*members)[0], "early")
+            self.set_back_alone(*members, meanwhile)
+            self.outlast_files(a)
+            self.assertEqual(a.metric(PASSED_OVER), 0)
+            kill(*members)
+
+    def test_the_status_blames_no_cluster_for_one_older_machine(self):
+        a, *_ = members = self.static(3)
+        a.set(*FLAGS)
         self.archive(self.launch(*members)[0], "early")
+        self.set_back_alone(*members)
+        self.archive(a, "new")
+        self.wait(lambda: "the cluster has these writes" in run(KEELCTL, "archive", "status", "archive").text)
+        self.assertNotIn("went back", run(KEELCTL, "archive", "verify", "archive").text)
+        self.assertEqual(self.restored_keys(), ["early", "kept", "new"])
+
+    def set_back_alone(self, a, b, c, meanwhile=lambda _: None):
+        """Starts the first member on an older machine, while the others keep its writes."""
         copy(a)
+        for spooled in glob.glob(f"{a.name}.copy/archive/*.piece"):  # A process on both sides passes for a resumed one.
+            os.remove(spooled)
         self.archive(a, "kept", 10)
-        self.assertTrue(all(map(self.has, members)))
+        meanwhile(a)
+        self.assertTrue(all(map(self.has, (a, b, c))))
         lose(a)
         kill(b, c)
         take_archive_down()
         self.launch(*without_notes(a), b, c)
         bring_archive_back(a)
-        first = max(glob.glob("archive/*.piece"))
-        self.wait(lambda: self.put(a, "new") or not os.path.exists(first))
-        self.assertEqual(a.metric(PASSED_OVER), 0)
+
+    def outlast_files(self, member):
+        """Writes until the retention has removed the present pieces."""
+        earlier = set(glob.glob("archive/*.piece"))
+        self.wait(lambda: self.put(member, "new") or earlier.isdisjoint(glob.glob("archive/*.piece")))
 
     def test_given_up_members_find_the_recovery_once_the_archive_is_back(self):
         a, b, c = self.launch(*self.static(3, *FLAGS))
@@ -372,10 +472,10 @@ class PartlyArchivingTest(ArchiveCase):
             self.put(a, "new")
         self.assertEqual(self.restored_keys(self.finds(reached, *self.launch(c))), ["early", "kept"])
 
-    def lose_archivist(self, *members):
+    def lose_archivist(self, *members, flags=FLAGS):
         """Loses the last member, and starts the others on older machines. Returns the revision that they have lost."""
         *others, archivist = members
-        archivist.set(*FLAGS)
+        archivist.set(*flags)
         self.launch(*members[:3])
         self.launch(*members[3:])
         self.archive(archivist, "early")
@@ -445,10 +545,8 @@ class PartlyArchivingTest(ArchiveCase):
         self.finds(reached, *self.launch(a))
 
     def test_prune_notes_the_branch_of_a_lost_member_but_not_one_that_a_recovery_has_given_up(self):
-        command = f"--archive-command=cp %p {os.getcwd()}/archive/%f", FLAGS[1]
         for is_recovery in False, True:
-            shutil.rmtree("archive", ignore_errors=True)
-            os.mkdir("archive")
+            command = by_command()
             a, b, c = members = self.static(3)
             c.set(*command)
             self.archive(self.launch(*members)[2], "early")
@@ -462,6 +560,69 @@ class PartlyArchivingTest(ArchiveCase):
             refusal = run(KEELCTL, "archive", "prune", "archive", "--retention=1h").text
             self.assertEqual(f"lacks writes at revision {reached}," in refusal, not is_recovery, refusal)
             kill(a, b)
+
+    def test_prune_takes_no_lost_writes_for_a_gap(self):
+        for count, elections in (3, 0), (3, 2), (4, 0):
+            *others, successor = members = self.members(count, *QUICK)
+            reached = self.lose_archivist(*members, flags=by_command())
+            lost = set(os.listdir("archive"))
+            for _ in range(elections):
+                kill(*others)
+                self.launch(*others)
+            self.archive(*self.launch(successor), "new")
+            self.assertIn(f"lacks writes at revision {reached},", run(*PRUNE).text)
+            self.assertLessEqual(lost, set(os.listdir("archive")))
+            must(KEELCTL, "archive", "accept-loss", "archive")
+            must(*PRUNE)
+            self.assertTrue(lost.isdisjoint(os.listdir("archive")))
+            kill(*members)
+
+    def test_a_restore_does_not_go_on_with_the_lost_writes_of_a_replaced_observer(self):
+        voter, observer = self.members(2, *QUICK, size=1)
+        observer.set(*by_command())
+        self.put(*self.launch(voter), "early")
+        voter.stop()
+        shutil.copytree(voter.name, voter.name + ".copy")
+        self.launch(voter)
+        self.archive(*self.launch(observer), "kept", 30)
+        kill(voter)
+        lose(observer)
+        self.put(*self.launch(*without_notes(voter)), "new")
+        bases = len(glob.glob("archive/*.base"))
+        self.put(*self.launch(observer), "last")
+        self.wait(lambda: len(glob.glob("archive/*.base")) > bases)
+        observer.stop()
+        self.assertEqual(self.restored_keys(), ["early", "last", "new"])
+
+    def test_prune_takes_no_gap_for_lost_writes(self):
+        a, b, c = members = self.members(3, *QUICK)
+        c.set(*by_command())
+        self.archive(self.launch(*members)[2], "early")
+        lose(c)
+        early = set(os.listdir("archive"))
+        kill(a, b)
+        self.put(self.launch(a, b)[0], "new")
+        self.archive(*self.launch(c), "new")
+        must(*PRUNE)
+        self.assertTrue(early.isdisjoint(os.listdir("archive")))
+
+    def test_a_second_recovery_does_not_report_what_the_first_has_given_up(self):
+        a, b, c = members = self.members(3, *QUICK, *FLAGS)
+        self.put(self.launch(*members)[0], "early")
+        for _ in range(2):
+            self.wait(lambda: not any(each.get("isLearner") for each in listed(a).values()))
+            a.stop()
+            self.archive(b, "kept", 10)
+            lose(b)
+            lose(c)
+            a.launch()
+            a.set(self.advice(r"--recover=\S+", a)[0])
+            a.stop()
+            self.archive(*self.launch(a), "new")
+            self.launch(b, c)
+        pieces = len(glob.glob("archive/*.piece"))
+        self.wait(lambda: len(glob.glob("archive/*.piece")) > pieces + 90)  # Each member has then had a look.
+        self.assertEqual(glob.glob("archive/lost-*"), [])
 
     def test_members_that_have_served_beside_a_rehearsal_do_not_wait_for_it(self):
         a, b, c = members = self.three_with_one_archive()

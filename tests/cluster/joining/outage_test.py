@@ -9,7 +9,17 @@ import resource
 import shutil
 import time
 
-from harness import KEELCTL, Server, b64, introduce, must, run, serving, write
+from harness import (
+    KEELCTL,
+    Server,
+    b64,
+    introduce,
+    must,
+    remove_note,
+    run,
+    serving,
+    write,
+)
 from members import JoinCase, listed, lose
 
 QUICK = "--election-timeout=500", "--heartbeat-interval=50"
@@ -554,9 +564,9 @@ class ConsentTest(OutageCase):
 
         (a,) = self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1)
         archive("early")
-        # It is on another host, so only the archive shows it to the first directory.
         a.set("--restore-from=archive", "--data-dir=elsewhere")
         archive("given up")
+        remove_note("elsewhere")  # It is on another host, so only the archive shows it to the first directory.
         a.set(f"--data-dir={a.name}", "--archive-dir=")
         self.launch(a)[0].stop()
         a.set("--archive-dir=archive")

@@ -212,7 +212,8 @@ Outcome RunArchivePrune(Context& context, const ArchiveFlags& flags) {
     return Outcome::BadArguments(absl::StrCat("--retention: '", flags.retention,
                                               "' is no positive duration, which is written like 168h or 90m"));
   }
-  const absl::StatusOr<uint64_t> removed = server::archive::PruneArchive(flags.archive(), absl::Now() - retention);
+  const absl::Time now = absl::Now();
+  const absl::StatusOr<uint64_t> removed = server::archive::PruneArchive(flags.archive(), now - retention, now);
   if (!removed.ok()) return Outcome::Of(removed.status());
   context.out << "removed " << *removed << (*removed == 1 ? " file\n" : " files\n");
   return Outcome::Ok();

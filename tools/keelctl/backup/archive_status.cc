@@ -98,6 +98,7 @@ bool HasOpenContest(const archive::Catalog& catalog) {
 
 std::string RemarkOn(const archive::History& history, const archive::Catalog& catalog) {
   if (IsRival(history, catalog)) return "; one of two contested sides";
+  if (history.is_caught_up_with) return "; abandoned by a member that was set back; the cluster has these writes";
   if (history.is_abandoned) return "; abandoned, because the cluster has gone on from an earlier state";
   if (!history.is_contested()) return "";
   return "; the other contested side, which needs --history " + archive::IdText(history.contested_id);

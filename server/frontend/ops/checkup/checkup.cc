@@ -563,8 +563,8 @@ class Examination {
       most = std::max(most.value_or(0), lag);
       if (page.Sum("keel_archive_contested") > 0) {
         Say(Severity::kWarning, "archive",
-            absl::StrFormat("%s has found two sides of this cluster in its archive, so a restore needs --history and "
-                            "no file expires",
+            absl::StrFormat("%s has found two sides of this cluster in its archive, so no file expires, and a "
+                            "restore needs --history unless another finding names its flags",
                             Named(member)),
             "`keelctl archive status` lists the sides; if both still serve, stop the one to give up; this ends a "
             "day after one has gone on alone");

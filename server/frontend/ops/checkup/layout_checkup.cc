@@ -202,7 +202,8 @@ std::vector<Finding> ExamineRecovery(const ClusterFacts& facts) {
     return {
         {Severity::kProblem, "recovery",
          absl::StrCat("the quorum is lost; ", unweighed, " cannot use its files, and may hold later writes"),
-         "mend the cause that is named in its log, which loses nothing. If that is impossible, stop it and ask again"}};
+         "mend the cause that is named in its log, which loses nothing unless that log says so. If that is impossible, "
+         "stop it and ask again"}};
   }
   if (!best["advice"].empty()) return {{Severity::kProblem, "recovery", best["finding"], best["advice"]}};
   if (best["token"].empty()) return {};
@@ -258,11 +259,10 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
              " has found writes in its archive that this cluster lacks, to keys, users or leases at their revision ",
              lost["revision"], ", so no file expires"),
          absl::StrCat(
-             "to keep them, stop the clients, save a snapshot, and run `keelctl restore` with --history if "
-             "`keelctl archive status` lists them apart from this cluster's, or else with --archived-by=",
+             "to keep them, stop the clients, save a snapshot, and run `keelctl restore` with --archived-by=",
              lost["archived_by"],
-             " alone; to give them up, restart the clients that hold locks or watches; in both cases end with "
-             "`keelctl archive accept-loss` on this member's --archive-dir (docs/outage.md, \"Older copies\")")});
+             " and no --history; to give them up, restart the clients that hold locks or watches; in both cases end "
+             "with `keelctl archive accept-loss` on this member's --archive-dir (docs/outage.md, \"Older copies\")")});
   }
   for (const MemberFacts& member : facts.members) {
     if (has_found_loss || !member.metrics.ok() || member.metrics->Sum("keel_archive_held") == 0) continue;

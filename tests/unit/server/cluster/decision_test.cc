@@ -198,6 +198,30 @@ TEST_F(DecisionTest, OnlyARollbackAfterAForkGivesItUp) {
   EXPECT_EQ(Next(), kWait);
 }
 
+TEST_F(DecisionTest, AnElectionDoesNotEndAForkWithinOneTerm) {
+  *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
+  joining::Standing& leader = Answers(2);
+  leader.set_leads(true);
+  leader.set_last_term(4);
+  now_.record.set_refused_term(3);
+  EXPECT_EQ(Next(), kRun);
+  now_.record.set_refused_term(2);
+  EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(DecisionTest, AFollowerStopsIfItsOwnLeaderIsOnTheOtherSide) {
+  *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
+  now_.own.set_waits(false);
+  now_.own.set_has_leader(true);
+  joining::Standing& leader = Answers(2);
+  *leader.mutable_ancestry() = AncestryOfLog({{{raft::Index(8), raft::Term(3)}}}, raft::Index(10));
+  leader.set_leads(true);
+  now_.leader_id = 3;
+  EXPECT_EQ(Next(), kRun);
+  now_.leader_id = 2;
+  EXPECT_EQ(Next(), kWait);
+}
+
 TEST_F(DecisionTest, ASideYieldsOnlyToAnElderMajorityWithOneOfItsMembers) {
   survey_.answers.reserve(2);
   now_.own.set_waits(false);
@@ -223,6 +247,55 @@ TEST_F(DecisionTest, ASideYieldsOnlyToAnElderMajorityWithOneOfItsMembers) {
   rival.clear_members();
   now_.own.mutable_members()->DeleteSubrange(2, 1);
   EXPECT_EQ(Next(), kRun) << "the sides have removed each other";
+}
+
+TEST_F(DecisionTest, ALeaderThatHasForgottenItsOwnChangeOfTheMembershipOutranksNobody) {
+  const auto leader = [](uint64_t id, int64_t since, joining::Ancestry ancestry) {
+    joining::Standing standing = Sound(id);
+    standing.set_leads(true);
+    standing.set_has_leader(true);
+    standing.set_serves_since(since);
+    standing.set_last_term(EndOf(ancestry).term.value());
+    ancestry.mutable_terms(0)->set_leader_process(11);
+    *standing.mutable_ancestry() = std::move(ancestry);
+    return standing;
+  };
+  joining::Standing elder = leader(1, 10, AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(11)));
+  elder.set_last_index(11);
+  joining::Standing younger = leader(
+      2, 20, AncestryOfLog({{{raft::Index(2), raft::Term(2)}, {raft::Index(8), raft::Term(3)}}}, raft::Index(10)));
+  const auto stops = [this](const joining::Standing& own, const joining::Standing& other) {
+    now_ = {.own = own, .rivalled = kPatienceTimeouts};
+    survey_.answers = {other};
+    return Decide(now_, survey_).yields;
+  };
+  // The younger side may be copies, which have changed their membership in a term of their own.
+  for (const uint64_t changed_at : {1, 7, 8}) {
+    younger.set_membership_index(changed_at);
+    EXPECT_EQ(stops(elder, younger), changed_at == 7);
+    EXPECT_EQ(stops(younger, elder), changed_at != 7);
+  }
+}
+
+TEST_F(DecisionTest, AMemberWaitsForTheCallOfALeaderThatItHasRefused) {
+  now_.waited = 0;
+  EXPECT_EQ(Next(), kRun);
+  now_.record.set_refused_term(2);
+  EXPECT_EQ(Next(), kWait);
+  now_.waited = kPatienceTimeouts;
+  EXPECT_EQ(Next(), kRun);
+}
+
+TEST_F(DecisionTest, NobodyRecoversWithoutAnUnreadableMemberThatSeemsForked) {
+  now_.flags.forces = true;
+  *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
+  joining::Standing& other = Answers(2);
+  *other.mutable_ancestry() = AncestryOfLog({{{raft::Index(8), raft::Term(3)}}}, raft::Index(9));
+  other.set_last_term(0);
+  other.set_last_index(0);
+  EXPECT_EQ(Next(), kRecover);
+  other.set_state(joining::Standing::UNREADABLE);
+  EXPECT_EQ(Next(), kRefuse);
 }
 
 TEST_F(DecisionTest, TheOtherSideOfAForkRemovesNoMemberOfAMajority) {
@@ -262,6 +335,12 @@ TEST_F(DecisionTest, OlderCopiesOweOneRollbackOnlyIfTheirLaterEntriesAreGone) {
   leader.set_leads(true);
   leader.set_last_index(12);
   EXPECT_EQ(owed(), std::nullopt);
+  now_.own.set_forgotten_term(2);
+  now_.own.set_forgotten_leader(5);
+  for (const uint64_t process : {6, 5}) {
+    ExtendAncestry(TermOf({raft::Term(2), raft::Index(12)}, process), leader.mutable_ancestry());
+    EXPECT_EQ(owed().has_value(), process != 5);
+  }
   leader.set_unasked_rollback_id(77);
   EXPECT_EQ(owed(), 77U);
 }

@@ -15,15 +15,16 @@ class PauseCheckTest : public ::testing::Test {
     BeginPause(absl::FromUnixSeconds(second), held_index, &record_);
     EndPause(absl::FromUnixSeconds(second + 10), {held_index + 1, 1, 1}, &record_);
   }
-  void Archive(uint64_t directory, int second, uint64_t index, int64_t revision) {
+  void Archive(uint64_t directory, int second, uint64_t index, int64_t revision, uint64_t process = 0) {
     const archive::FileHeader header{.origin = {.directory_id = directory, .member_directories = {kOwn, kFormer}},
-                                     .last = {{index, 1, revision}, absl::FromUnixSeconds(second)}};
+                                     .last = {{index, 1, revision}, absl::FromUnixSeconds(second)},
+                                     .writer_process = process};
     catalog_.histories.front().files.push_back(
         {.name = archive::FileName::Of(header), .checked = archive::Checked::kHeader, .header = header});
   }
   // Makes a look as the audit does. Returns the revision of the finding that stands afterwards, or zero.
   int64_t Look(uint64_t confirmed_index = 1000) {
-    PauseCheck check(record_, {.origin = {.directory_id = kOwn, .member_directories = {kOwn}}, .rollback = rollback_});
+    PauseCheck check(record_, {.origin = {.directory_id = kOwn, .member_directories = {kOwn}}, .consents = consents_});
     for (const archive::LossNote& note : check.MissingNotes(catalog_)) catalog_.losses.push_back(note);
     check.Confirm(confirmed_index, ancestry_);
     check.Conclude(catalog_, &record_);
@@ -36,13 +37,17 @@ class PauseCheckTest : public ::testing::Test {
     term.set_last_index(last_index);
     term.set_began_at(absl::ToUnixMicros(absl::FromUnixSeconds(second)));
   }
+  void Recover(uint64_t index, int64_t revision) {
+    consents_.emplace_back().set_index(index);
+    consents_.back().set_revision(revision);
+  }
   void AcceptLast() {
     catalog_.losses.push_back(OpenLosses(catalog_.losses).back());
     catalog_.losses.back().is_accepted = true;
   }
 
   joining::Record record_;
-  joining::Rollback rollback_;
+  std::vector<joining::Rollback> consents_;
   joining::Ancestry ancestry_;
   archive::Catalog catalog_{.histories = {{}}};
 };
@@ -82,9 +87,8 @@ TEST_F(PauseCheckTest, ARecoveryIsTheConsentForItsOwnOutageAlone) {
   Pause(100, 10);
   Pause(200, 20);
   Archive(kFormer, 105, 15, 5);
-  rollback_.set_index(23);
-  rollback_.set_revision(2'000'000);
-  ForgetPauseOf(rollback_, ancestry_, &record_);
+  Recover(23, 2'000'000);
+  ForgetPauseOf(consents_.back(), ancestry_, &record_);
   EXPECT_EQ(record_.pauses_size(), 1);
   EXPECT_EQ(Look(), 5);
 }
@@ -98,6 +102,16 @@ TEST_F(PauseCheckTest, LaterWritesOfAnAcceptedLossNeedTheirOwnConsent) {
     AcceptLast();
     EXPECT_EQ(Look(), 0);
   }
+}
+
+TEST_F(PauseCheckTest, AConsentWithAFastClockCoversNoLossOfAnotherProcess) {
+  Pause(100, 10);
+  Archive(kOwn, 109, 19, 9, /*process=*/7);
+  EXPECT_EQ(Look(), 9);
+  Look();
+  AcceptLast();
+  Archive(kOwn, 105, 15, 5, /*process=*/8);
+  EXPECT_EQ(Look(), 5);
 }
 
 TEST_F(PauseCheckTest, APauseOutlastsACleanLook) {
@@ -120,13 +134,25 @@ TEST_F(PauseCheckTest, AFastClockOfAMemberThatARecoveryHasGivenUpRaisesNoAlarm) 
   Elect(1, 1, 5);
   Elect(0, 6, 7);  // The recovery has written these entries without an election.
   Elect(90, 8, 14);
-  rollback_.set_index(9);
+  Recover(9, 2'000'000);
   Pause(100, 10);
   Archive(kFormer, 105, 15, 5);
-  rollback_.set_revision(2'000'000);
   EXPECT_EQ(Look(14), 0);
-  rollback_.set_is_unasked(true);
+  consents_.clear();
   EXPECT_EQ(Look(14), 5);
+}
+
+TEST_F(PauseCheckTest, ASecondRecoveryDoesNotReportWhatTheFirstHasGivenUp) {
+  Elect(1, 1, 10);
+  Elect(109, 11, 20);
+  Elect(209, 21, 30);
+  Pause(100, 10);
+  Archive(kFormer, 105, 15, 5);
+  Recover(12, 2'000'000);
+  Recover(23, 4'000'000);
+  EXPECT_EQ(Look(), 0);
+  consents_.erase(consents_.begin());
+  EXPECT_EQ(Look(), 5);
 }
 
 TEST_F(PauseCheckTest, ALaterReadDecidesAboutAFormerMembersFileWhateverItsClockSays) {

@@ -19,8 +19,13 @@
 #include "proto/etcdserver_kv.grpc.pb.h"
 #include "proto/etcdserver_maintenance.grpc.pb.h"
 #include "proto/etcdserver_watch.grpc.pb.h"
+#include "proto/integrity.pb.h"
+#include "proto/joining.pb.h"
+#include "proto/raft.pb.h"
+#include "server/cluster/peer/peer_calls.h"
 #include "server/member/bootstrap.h"
 #include "server/member/start/lobby.h"
+#include "server/transport/net/client_io.h"
 #include "tests/unit/server/member/member_fixture.h"
 
 namespace keel::server {
@@ -105,6 +110,65 @@ TEST_F(ServerTest, ServesGrpcAndHttpOnOnePortAndKeepsWhatWasWritten) {
 
   ASSERT_NO_FATAL_FAILURE(StartAndWait(config));
   EXPECT_EQ(Get("k"), "v");
+}
+
+TEST_F(ServerTest, TellsTheOtherSideOfAForkNoHashes) {
+  const Config config = OneMember(dir_.path());
+  ASSERT_NO_FATAL_FAILURE(StartAndWait(config));
+  ASSERT_TRUE(Put("k", "v").ok());
+  grpc::ClientContext context;
+  Limit(&context);
+  etcdserverpb::StatusResponse status;
+  ASSERT_TRUE(etcdserverpb::Maintenance::NewStub(channel_)->Status(&context, {}, &status).ok());
+  ClientIo io("test-io");
+  RpcChannel peer(&io, config.listen_peer_urls, {});
+  PeerCalls calls;
+  integrity::StateHashesRequest request;
+  request.set_cluster_id(status.header().cluster_id());
+  const auto ask = [&] {
+    const absl::Time deadline = Clock::Real().Now() + absl::Seconds(60);
+    return calls
+        .AskAndWait<integrity::StateHashesResponse>(&peer, "/keel.integrity.Integrity/StateHashes", request, deadline)
+        .status();
+  };
+  EXPECT_EQ(ask(), absl::OkStatus());
+  joining::Ancestry other;
+  other.mutable_marks()->add_marks()->set_index(status.raftappliedindex());
+  request.set_ancestry(other.SerializeAsString());
+  EXPECT_THAT(std::string(ask().message()), HasSubstr("have forked"));
+}
+
+TEST_F(ServerTest, StopsIfALaterMembershipHasEntriesThatItHasSentAndForgotten) {
+  const Config config = OneMember(dir_.path());
+  const auto ended = std::make_shared<absl::Notification>();
+  auto server = Server::Start(config, [ended](const absl::Status& why) {
+    EXPECT_EQ(why, RestartRequest());
+    ended->Notify();
+  });
+  ASSERT_TRUE(server.ok()) << server.status();
+  server_ = *std::move(server);
+  ASSERT_NO_FATAL_FAILURE(WaitReady());
+  ClientIo io("test-io");
+  RpcChannel peer(&io, config.listen_peer_urls, {});
+  PeerCalls calls;
+  const auto survey = [&](const std::string& hello) {
+    joining::Request request;
+    request.set_hello(hello);
+    return calls.AskAndWait<joining::Standing>(&peer, "/keel.joining.Joining/Ask", request,
+                                               Clock::Real().Now() + absl::Seconds(60));
+  };
+  const absl::StatusOr<joining::Standing> own = survey("");
+  ASSERT_TRUE(own.ok()) << own.status();
+  raftpb::PeerHello hello;
+  ASSERT_TRUE(hello.ParseFromString(own->hello()));
+  hello.set_to(own->member_id());
+  hello.set_from(own->member_id() + 1);
+  hello.set_membership_index(own->last_index() + 50);
+  joining::Ancestry later = own->ancestry();
+  later.mutable_terms()->rbegin()->set_last_index(own->last_index() + 100);
+  hello.set_ancestry(later.SerializeAsString());
+  ASSERT_TRUE(survey(hello.SerializeAsString()).ok());
+  EXPECT_TRUE(ended->WaitForNotificationWithTimeout(absl::Seconds(60)));
 }
 
 TEST_F(ServerTest, StopEndsOpenStreamsSoon) {

@@ -29,8 +29,8 @@ class PauseTest : public ::testing::Test {
       return index == kMissingIndex || (index == kReplacedIndex && committed_by < absl::FromUnixSeconds(190));
     };
     return FindLostWrites({.histories = {{.files = std::move(files)}}, .losses = notes_}, own, pause_, lacks)
-        .value_or(Moment())
-        .position.revision;
+        .value_or(LossNote())
+        .revision;
   }
 
   Pause pause_{absl::FromUnixSeconds(100), absl::FromUnixSeconds(200), {12, 3, 5}};
@@ -47,7 +47,7 @@ TEST_F(PauseTest, AnyFileOfTheDirectoryFromThePauseMustPrecedeTheRead) {
 
 TEST_F(PauseTest, AnAcceptedLossCoversOnlyItsOwnClusterAndTime) {
   const auto lost_after = [this](uint64_t cluster_id, int since, int archived_by, bool is_accepted) {
-    notes_ = {{cluster_id, absl::FromUnixSeconds(since), absl::FromUnixSeconds(archived_by), 4, is_accepted}};
+    notes_ = {{cluster_id, absl::FromUnixSeconds(since), absl::FromUnixSeconds(archived_by), 4, 0, is_accepted}};
     return Lost({File(kOwn, 150, {13, 2, 4}, {kOwn})});
   };
   EXPECT_EQ(lost_after(0, 140, 160, true), 0);
@@ -59,9 +59,9 @@ TEST_F(PauseTest, AnAcceptedLossCoversOnlyItsOwnClusterAndTime) {
 
 TEST_F(PauseTest, TheConsentHoldsForWhatTheOtherSideWritesAfterThePause) {
   const auto lost = [this] { return Lost({File(kStranger, 150, {1, 1, 1}, {}), File(kStranger, 300, {3, 1, 9}, {})}); };
-  notes_ = {{0, absl::FromUnixSeconds(100), absl::FromUnixSeconds(250), 2, true}};
+  notes_ = {{0, absl::FromUnixSeconds(100), absl::FromUnixSeconds(250), 2, 0, true}};
   EXPECT_EQ(lost(), 0);
-  notes_ = {{0, absl::FromUnixSeconds(50), absl::FromUnixSeconds(90), 2, true}};
+  notes_ = {{0, absl::FromUnixSeconds(50), absl::FromUnixSeconds(90), 2, 0, true}};
   EXPECT_EQ(lost(), 9);
 }
 

@@ -60,17 +60,23 @@ TEST(AncestryTest, OnlyAnEntryThatTheLogHasIsRecalledAsCommitted) {
 TEST(AncestryTest, AMemberInheritsTheLeadersPastWithAnEntryOfItsTerm) {
   LiveAncestry joiner;
   ASSERT_TRUE(joiner.NoteLeader(raft::Term(4), 1, Committed({{1, 1}, {10, 2}, {20, 4}}, 30).SerializeAsString()).ok());
-  joiner.NoteCommitted(raft::Index(15), {raft::Term(2), raft::Index(15)});
+  EXPECT_TRUE(joiner.NoteCommitted(raft::Index(15), {raft::Term(2), raft::Index(15)}).ok());
   EXPECT_EQ(joiner.Get().terms_size(), 1);
-  joiner.NoteCommitted(raft::Index(20), {raft::Term(4), raft::Index(21)});
+  EXPECT_TRUE(joiner.NoteCommitted(raft::Index(20), {raft::Term(4), raft::Index(21)}).ok());
   EXPECT_EQ(FindFork(joiner.Get(), Committed({{1, 1}}, 10)), 10u);
   EXPECT_EQ(joiner.NewestTerm().last_index(), 21u);
+}
+
+TEST(AncestryTest, ALeaderIsRefusedForAForkThatHasComeAfterItsHello) {
+  const std::string hello = Committed({{1, 1}, {10, 2}}, 12).SerializeAsString();
+  EXPECT_TRUE(LiveAncestry(Committed({{1, 1}}, 9)).NoteLeader(raft::Term(2), 1, hello).ok());
+  EXPECT_FALSE(LiveAncestry(Committed({{1, 1}}, 10)).NoteLeader(raft::Term(2), 1, hello).ok());
 }
 
 TEST(AncestryTest, TwoLeadersOfOneTermRefuseEachOther) {
   const auto lead = [](const PeerSelf& self) {
     ASSERT_TRUE(self.ancestry->NoteLeader(raft::Term(2), self.process, "").ok());
-    self.ancestry->NoteCommitted(raft::Index(5), {raft::Term(2), raft::Index(9)});
+    EXPECT_TRUE(self.ancestry->NoteCommitted(raft::Index(5), {raft::Term(2), raft::Index(9)}).ok());
   };
   PeerIdentity first({.id = raft::MemberId(1), .process = 11});
   const PeerIdentity second({.id = raft::MemberId(2), .process = 22});
@@ -109,12 +115,13 @@ TEST(AncestryTest, AnObserverInheritsLeadersButNoEntriesAndNoFork) {
   leaders.mutable_terms(1)->set_leader_process(7);
   LiveAncestry observer(Committed({{15, 3}}, 20));
   observer.Inherit(leaders);
-  EXPECT_EQ(observer.LeaderOf(raft::Term(3)), 7u);
-  EXPECT_EQ(observer.LeaderOf(raft::Term(2)), 0u);
+  EXPECT_EQ(LeaderOf(observer.Get(), 3), 7u);
+  EXPECT_EQ(LeaderOf(observer.Get(), 2), 0u);
+  EXPECT_EQ(observer.Get().terms_size(), 2);
   EXPECT_EQ(observer.NewestTerm().last_index(), 20u);
   LiveAncestry forked(Committed({{1, 1}, {15, 3}}, 20));
   forked.Inherit(leaders);
-  EXPECT_EQ(forked.LeaderOf(raft::Term(3)), 0u);
+  EXPECT_EQ(LeaderOf(forked.Get(), 3), 0u);
 }
 
 TEST(AncestryTest, ALateFollowerTakesTheBeginningOfATermFromItsLeader) {
@@ -123,12 +130,12 @@ TEST(AncestryTest, ALateFollowerTakesTheBeginningOfATermFromItsLeader) {
   for (const auto& [hello, began_at] : {std::pair(leaders.SerializeAsString(), 100), std::pair(std::string(), 0)}) {
     LiveAncestry follower(Committed({{1, 1}}, 5));
     ASSERT_TRUE(follower.NoteLeader(raft::Term(3), 1, hello).ok());
-    follower.NoteCommitted(raft::Index(10), {raft::Term(3), raft::Index(31)});
+    EXPECT_TRUE(follower.NoteCommitted(raft::Index(10), {raft::Term(3), raft::Index(31)}).ok());
     EXPECT_EQ(follower.NewestTerm().began_at(), began_at);
   }
   LiveAncestry founder;
   ASSERT_TRUE(founder.NoteLeader(raft::Term(2), 1, "").ok());
-  founder.NoteCommitted(raft::Index(2), {raft::Term(2), raft::Index(2)});
+  EXPECT_TRUE(founder.NoteCommitted(raft::Index(2), {raft::Term(2), raft::Index(2)}).ok());
   EXPECT_NE(founder.NewestTerm().began_at(), 0);
 }
 
