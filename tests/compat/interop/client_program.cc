@@ -26,7 +26,7 @@ ClientProgram Go(const std::string& dir) {
   // The compiler's own cache stays where it is, as ccache's does: most of a build is Go's library.
   return {.name = "go",
           .folder = "go",
-          .client = "go.etcd.io/etcd/client/v3 3.7.3 with its concurrency and recipe packages",
+          .client = "go.etcd.io/etcd/client/v3 3.7.5 with its concurrency and recipe packages",
           .needs = {"go"},
           .environment = {"GOTOOLCHAIN=local", "GOFLAGS=-mod=readonly -modcacherw -trimpath -buildvcs=false",
                           "CGO_ENABLED=0", absl::StrCat("GOMODCACHE=", dir, "/cache")},
@@ -41,7 +41,7 @@ ClientProgram Go(const std::string& dir) {
 ClientProgram Discovery(const std::string& dir, const std::string& go_dir) {
   ClientProgram program = Go(go_dir);
   program.name = "discovery";
-  program.client = "CoreDNS 1.14.7, and grpc-go with etcd's resolver";
+  program.client = "CoreDNS 1.15.0, and grpc-go with etcd's resolver";
   program.download = {{"go", "list", "-deps", "./coredns", "./discovery"}};
   program.compile = {{"go", "build", "-o", "bin/", "./coredns", "./discovery"}};
   program.run = {dir + "/bin/discovery"};
@@ -108,7 +108,7 @@ ClientProgram Rust(const std::string& dir) {
 ClientProgram Java(const std::string& dir) {
   return {.name = "java",
           .folder = "java",
-          .client = "Maven Central's jetcd 0.8.5",
+          .client = "Maven Central's jetcd 0.8.7",
           .needs = {"java", "javac", "mvn", "bash"},
           .locks = {"pom.xml"},
           .download = {{"mvn", "--batch-mode", "--quiet", absl::StrCat("-Dmaven.repo.local=", dir, "/cache"),

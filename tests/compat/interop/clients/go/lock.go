@@ -77,9 +77,7 @@ func tellSTM(ctx context.Context, c *clientv3.Client) {
 	var group sync.WaitGroup
 	failures := make(chan error, workers*transfers)
 	for w := range workers {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+		group.Go(func() {
 			for i := range transfers {
 				_, err := concurrency.NewSTM(c, func(stm concurrency.STM) error {
 					from, to := account(w+i), account(w+2*i+1)
@@ -94,7 +92,7 @@ func tellSTM(ctx context.Context, c *clientv3.Client) {
 				}, concurrency.WithAbortContext(ctx))
 				failures <- err
 			}
-		}()
+		})
 	}
 	group.Wait()
 	for range workers * transfers {

@@ -13,9 +13,10 @@ const { STORIES_CA, STORIES_CERT, STORIES_KEY } = process.env;
 const credentials = STORIES_CA && {
   rootCertificate: readFileSync(STORIES_CA), certChain: readFileSync(STORIES_CERT), privateKey: readFileSync(STORIES_KEY),
 };
-const scheme = credentials ? 'https' : 'http';
+// grpc-js sends the host as TLS's server name, and Node.js refuses an IP address there.
+const url = (endpoint) => (credentials ? `https://${endpoint.replace('127.0.0.1', 'localhost')}` : `http://${endpoint}`);
 const auth = process.env.STORIES_USER && { username: process.env.STORIES_USER, password: process.env.STORIES_PASSWORD };
-const connect = (endpoints) => new Etcd3({ hosts: endpoints.map((e) => `${scheme}://${e}`), credentials, auth });
+const connect = (endpoints) => new Etcd3({ hosts: endpoints.map(url), credentials, auth });
 
 async function tellKV(endpoints) {
   const c = connect(endpoints);

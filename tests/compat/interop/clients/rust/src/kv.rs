@@ -3,7 +3,7 @@ use etcd_client::{
     TxnOpResponse, WatchOptions,
 };
 
-use crate::{check, connect, expect, refusal, Result};
+use crate::{Result, check, connect, expect, refusal};
 
 pub async fn tell_kv(endpoints: &[&str]) -> Result {
     let mut c = connect(endpoints).await?;

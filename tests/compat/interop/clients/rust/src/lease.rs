@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use etcd_client::{Client, EventType, LeaseTimeToLiveOptions, PutOptions, WatchFilterType, WatchOptions};
 
-use crate::{check, connect, expect, refusal, Result};
+use crate::{Result, check, connect, expect, refusal};
 
 const TTL: i64 = 2; // Seconds; the least that every server grants as it is asked.
 

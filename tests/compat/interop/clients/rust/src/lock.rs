@@ -1,6 +1,6 @@
 use etcd_client::{Client, GetOptions, LockOptions, ProclaimOptions, ResignOptions};
 
-use crate::{ask, check, connect, expect, refusal, Result};
+use crate::{Result, ask, check, connect, expect, refusal};
 
 const TTL: i64 = 60; // Seconds; longer than any story.
 

@@ -1,10 +1,10 @@
 use std::time::Duration;
 
 use etcd_client::{Client, Compare, CompareOp, DeleteOptions, EventType, Txn, TxnOp, WatchOptions, WatchResponse};
-use tokio::sync::mpsc::{unbounded_channel, UnboundedSender};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
 
-use crate::{ask, check, connect, expect, Result};
+use crate::{Result, ask, check, connect, expect};
 
 const KILLS: usize = 3; // Every member dies once, the leader first.
 const PUTS_PER_PHASE: usize = 10; // Before a kill, while the member is down, and after.
