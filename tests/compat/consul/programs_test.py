@@ -96,7 +96,7 @@ class ProgramsTest(DiscoveryCase):
         self.follow_story("node", "node/story.js")
 
     def test_python(self):
-        build("python", "python3", "-m", "pip", "install", "--quiet", "--target=.", "py-consul==1.8.0")
+        build("python", "python3", "-m", "pip", "install", "--quiet", "--target=.", "py-consul==1.9.0")
         self.follow_story("python3", "python/story.py")
 
     def test_consul_template(self):
@@ -184,7 +184,7 @@ class ProgramsTest(DiscoveryCase):
         return kill
 
     def test_patroni_fails_over_as_with_consul(self):
-        env, consul = install("patroni[consul]==4.1.5", "psycopg2-binary"), self.real_consul()
+        env, consul = install("patroni[consul]==4.1.6", "psycopg2-binary"), self.real_consul()
         os.chmod(".", 0o777)
         ports = self.follower.dns, consul.dns
 

@@ -1,6 +1,6 @@
 module story
 
-go 1.21
+go 1.27
 
 require github.com/hudl/fargo v1.4.0
 
