@@ -58,12 +58,8 @@ func connect(addresses ...string) *zk.Conn {
 
 func inParallel(count int, work func(i int)) {
 	var group sync.WaitGroup
-	group.Add(count)
-	for i := 0; i < count; i++ {
-		go func(i int) {
-			work(i)
-			group.Done()
-		}(i)
+	for i := range count {
+		group.Go(func() { work(i) })
 	}
 	group.Wait()
 }
@@ -133,7 +129,7 @@ func fill(parents int) float64 {
 	if parents == 0 {
 		createChildren(client, "")
 	}
-	for n := 0; n < parents; n++ {
+	for n := range parents {
 		createChildren(client, path(n))
 	}
 	return 0

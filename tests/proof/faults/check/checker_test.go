@@ -31,7 +31,7 @@ func pair(key, value string, created, modified, version int64) history.Pair {
 }
 
 func deletion(key string, revision int64) history.Event {
-	return history.Event{Pair: history.Pair{Key: key, ModRevision: revision}, Deleted: true}
+	return history.Event{Key: key, ModRevision: revision, Deleted: true}
 }
 
 // write returns an acknowledged write that starts just before the watchers see its revision, and ends just after.

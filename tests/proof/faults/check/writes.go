@@ -61,11 +61,11 @@ func (c *Checker) checkWrite(call *history.Call, revision int64, events []histor
 	}
 	var expected []history.Event
 	for _, put := range call.Puts {
-		expected = append(expected, history.Event{Pair: history.Pair{Key: put.Key, Value: put.Value, Lease: put.Lease}})
+		expected = append(expected, history.Event{Key: put.Key, Value: put.Value, Lease: put.Lease})
 	}
 	for _, key := range call.Deletes {
 		if _, found := c.keyspace.get(key, revision-1); found {
-			expected = append(expected, history.Event{Pair: history.Pair{Key: key}, Deleted: true})
+			expected = append(expected, history.Event{Key: key, Deleted: true})
 		}
 	}
 	sameEffect := func(a, b history.Event) bool {
