@@ -8,6 +8,7 @@ import os
 import shutil
 import socket
 import ssl
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import (
     AUTHORITY,
@@ -85,8 +86,10 @@ class Certificates(Case):
 
         self.sign_with_database("-revoke", "revoked.crt")
         self.sign_with_database("-gencrl", "-crldays", "1", "-out", "crl")
+        # After a write to a closed connection, Python 3.15 reports that error for the thread's other TLS connections too.
         for each in ending:
-            eventually(lambda each=each: server.get("/version", over=each)[0] == 0)
+            with ThreadPoolExecutor() as thread:
+                thread.submit(eventually, lambda each=each: server.get("/version", over=each)[0] == 0).result()
         self.assertEqual({server.get("/version", over=each)[0] for each in lasting}, {200})
         server.do(*showing("sound"), "put", "a", "secret")
         self.assertNotIn(b"events", watch.fp.read())
