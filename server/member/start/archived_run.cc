@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "server/member/start/later_copy.h"
+#include "server/member/start/other_paths.h"
 #include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/catalog.h"
 #include "server/upkeep/archive/contest.h"
@@ -89,14 +90,16 @@ std::map<uint64_t, archive::ArchiveFile> ReadLastFiles(const archive::Location& 
 }
 
 // As archive::FindSuccessorOf(). Each header costs a request to a bucket, so the last files must give a cause first.
-int64_t FindSuccessor(const archive::Location& place, uint64_t directory_id, int64_t revision, absl::Time served) {
+int64_t FindSuccessor(const archive::Location& place, uint64_t directory_id, uint64_t given_up_id, int64_t revision,
+                      absl::Time served) {
   const auto is_later = [&](const auto& last) {
     const archive::ArchiveFile* const file = &last.second;
     return file->is_usable() && EndTime(file) > served && !KnowsDirectory(file, directory_id);
   };
   if (std::ranges::none_of(ReadLastFiles(place), is_later)) return 0;
   const auto catalog = archive::ScanArchive(place, [](const archive::FileName&) { return archive::Checked::kHeader; });
-  return catalog.ok() ? archive::FindSuccessorOf(*catalog, directory_id, revision, served, absl::Now()) : 0;
+  return catalog.ok() ? archive::FindSuccessorOf(*catalog, directory_id, given_up_id, revision, served, absl::Now())
+                      : 0;
 }
 
 // Nothing is committed without the only voter. So another member with later entries has followed a copy of it, which
@@ -209,11 +212,12 @@ void ArchivedRun::Compare(const joining::Record& record, const Bootstrapped& dat
   }
   // Only its own files show until when the directory has served. A recovery has the operator's consent already.
   if (!progress.sealed.has_value() || record.owed_rollback().advances_revision()) return;
-  const auto find = [place, id = own.directory_id(), revision = data.store->current_revision().value(),
+  const uint64_t given_up_id = DirectoryOfRemovedNote(config_);
+  const auto find = [place, id = own.directory_id(), given_up_id, revision = data.store->current_revision().value(),
                      served = absl::FromUnixMicros(record.started_at())] {
-    return FindSuccessor(place, id, revision, served);
+    return FindSuccessor(place, id, given_up_id, revision, served);
   };
-  uint64_t reached = look("successor", find);
+  uint64_t reached = look(absl::StrCat("successor/", given_up_id), find);
   if (reached == 0) {
     const LastRun run{.held = held, .last_term = own.last_term(), .spool = SpoolDir(config_), .alive = started};
     reached = look("copy", [place, run, is_alone = IsOnlyVoter(own)] {

@@ -38,7 +38,7 @@ constexpr int kLooksMax = 4;
 std::string MountsOf(const std::string& data_dir) {
   std::string mounts;
   for (const char* const name : {storage::kDirLockName, storage::kIdentityName, "state", "log"}) {
-    struct stat file {};
+    struct stat file{};
     if (::stat((data_dir + "/" + name).c_str(), &file) == 0)
       absl::StrAppend(&mounts, name, file.st_dev, ":", file.st_ino);
   }
@@ -606,7 +606,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
         record.set_started_at(now);
         RepeatIdentity(member_->identity, &record);
         NotePlace(config_, &record);
-        if ((record.has_archive_dir() && config_.archive_dir.empty()) || HasRemovedNote(config_))
+        if ((record.has_archive_dir() && config_.archive_dir.empty()) || DirectoryOfRemovedNote(config_) != 0)
           record.set_start_without_evidence(record.start());
         record.set_has_archive_dir(!config_.archive_dir.empty());
       })

@@ -4,11 +4,11 @@
 #include <algorithm>
 #include <filesystem>
 #include <functional>
+#include <sstream>
 #include <string_view>
 #include <vector>
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_split.h"
 #include "absl/time/time.h"
 #include "base/small_file.h"
 #include "server/member/start/cache_folder.h"
@@ -32,17 +32,27 @@ std::string PathListOf(const Config& config) {
   return CacheNameOf(absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ",")) + ".paths";
 }
 
-std::vector<std::string> ReadPathList(const Config& config) {
-  return absl::StrSplit(ReadSmallFile(CachePathOf(PathListOf(config))).value_or(""), '\n', absl::SkipEmpty());
+struct ListedPath {
+  std::string note_name;
+  uint64_t directory_id = 0;  // This directory has run there last.
+
+  bool operator==(const ListedPath&) const = default;
+};
+
+std::vector<ListedPath> ReadPathList(const Config& config) {
+  std::istringstream text(ReadSmallFile(CachePathOf(PathListOf(config))).value_or(""));
+  std::vector<ListedPath> paths;
+  for (ListedPath path; text >> path.note_name >> path.directory_id;) paths.push_back(path);
+  return paths;
 }
 
 // Returns the member's own note, and those of other data directories that have run at its peer URLs, newest first.
 std::vector<VolumeNote> NotesOfPlace(const Config& config) {
   const std::string own = CacheNameOf(config);
-  std::vector<std::string> names = ReadPathList(config);
-  if (std::ranges::count(names, own) == 0) names.push_back(own);
+  std::vector<ListedPath> paths = ReadPathList(config);
+  if (std::ranges::count(paths, own, &ListedPath::note_name) == 0) paths.push_back({own});
   std::vector<VolumeNote> notes;
-  for (const std::string& name : names) {
+  for (const auto& [name, _] : paths) {
     std::optional<VolumeNote> note = ReadVolumeNoteAt(CachePathOf(name + kVolumeNoteExtension));
     if (note.has_value() && (name == own || !AreOfSeparateRuns(AbsoluteDir(config.data_dir), note->data_dir)))
       notes.push_back(*std::move(note));
@@ -66,7 +76,7 @@ bool GoesOnFrom(const VolumeNote& note, uint64_t directory_id) {
 // Returns true if the directory has been restored, and has never been started, but `note` has started since.
 bool HasOutlivedRestore(const VolumeNote& note, const Config& config) {
   const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);
-  struct stat file {};
+  struct stat file{};
   return identity.has_value() && identity->starts == 0 &&
          ::stat(absl::StrCat(config.data_dir, "/", storage::kIdentityName).c_str(), &file) == 0 &&
          absl::FromUnixMicros(note.started_at) > absl::TimeFromTimespec(file.st_mtim);
@@ -74,20 +84,24 @@ bool HasOutlivedRestore(const VolumeNote& note, const Config& config) {
 
 }  // namespace
 
-void NotePath(const Config& config) {
-  std::vector<std::string> names = ReadPathList(config);
-  const std::string own = CacheNameOf(config);
-  if (!names.empty() && names.front() == own) return;
-  std::erase(names, own);
-  names.insert(names.begin(), own);
-  names.resize(std::min(names.size(), kPathsPerPlaceMax));
-  WriteCacheFile(PathListOf(config), absl::StrJoin(names, "\n")).IgnoreError();  // The note has logged any failure.
+void NotePath(const Config& config, uint64_t directory_id) {
+  std::vector<ListedPath> paths = ReadPathList(config);
+  const ListedPath own{CacheNameOf(config), directory_id};
+  if (!paths.empty() && paths.front() == own) return;
+  std::erase_if(paths, [&own](const ListedPath& path) { return path.note_name == own.note_name; });
+  paths.insert(paths.begin(), own);
+  paths.resize(std::min(paths.size(), kPathsPerPlaceMax));
+  std::string text;
+  for (const ListedPath& path : paths) absl::StrAppend(&text, path.note_name, " ", path.directory_id, "\n");
+  WriteCacheFile(PathListOf(config), text).IgnoreError();  // The note has logged any failure.
 }
 
-bool HasRemovedNote(const Config& config) {
-  const std::string own = CacheNameOf(config);
-  return std::ranges::count(ReadPathList(config), own) > 0 &&
-         absl::IsNotFound(ReadSmallFile(CachePathOf(own + kVolumeNoteExtension)).status());
+uint64_t DirectoryOfRemovedNote(const Config& config) {
+  const std::vector<ListedPath> paths = ReadPathList(config);
+  const auto own = std::ranges::find(paths, CacheNameOf(config), &ListedPath::note_name);
+  const bool is_removed = own != paths.end() &&
+                          absl::IsNotFound(ReadSmallFile(CachePathOf(own->note_name + kVolumeNoteExtension)).status());
+  return is_removed ? own->directory_id : 0;
 }
 
 uint64_t FindPredecessor(const Config& config, const storage::MemberIdentity& identity) {

@@ -14,11 +14,11 @@
 namespace keel::server {
 
 // Adds the member's note to that file. A failure stops nothing.
-void NotePath(const Config& config);
+void NotePath(const Config& config, uint64_t directory_id);
 
-// Returns true if that file names the member's note, but the note is gone. A new host or an older copy of the machine
-// has both or neither, so the operator has removed it.
-bool HasRemovedNote(const Config& config);
+// Returns the directory that the member's note was about, if that file names the note but the note is gone, or else
+// zero. A new host or an older copy of the machine has both or neither, so the operator has removed it.
+uint64_t DirectoryOfRemovedNote(const Config& config);
 
 // Returns the value of VolumeNote::predecessor_id for this start.
 uint64_t FindPredecessor(const Config& config, const storage::MemberIdentity& identity);

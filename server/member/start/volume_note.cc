@@ -211,7 +211,7 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   // A tmpfs brings no data when it is mounted, so there is nothing to wait for.
   if (!note.places[0].is_tmpfs) {
     SaveVolumeNote(config, note);
-    return NotePath(config);
+    return NotePath(config, identity.directory_id);
   }
   if (former.has_value()) ::unlink(former->path.c_str());
 }

@@ -80,8 +80,8 @@ bool MayBeSuccessor(const History& other, const History& last) {
          !HasPausedFor(ours, EndTime(std::ranges::min(theirs, {}, EndTime)), ended);
 }
 
-int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, int64_t revision, absl::Time served,
-                        absl::Time now) {
+int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, uint64_t given_up_id, int64_t revision,
+                        absl::Time served, absl::Time now) {
   for (const History& history : catalog.histories) {
     for (const ArchiveFile* const file : UsableFilesOf(history)) {
       if (KnowsDirectory(file, directory_id)) served = std::max(served, ServedTime(file));
@@ -90,9 +90,12 @@ int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, int64_t r
   int64_t reached = 0;
   for (const History& history : catalog.histories) {
     FileList files = UsableFilesOf(history);
+    const auto knows = [&files](uint64_t id) {
+      return id != 0 && std::ranges::any_of(files, [id](auto* file) { return KnowsDirectory(file, id); });
+    };
     // Another cluster needs no skip of revisions: a restore may have left that out, or all members have been replaced.
-    const bool is_other = std::ranges::none_of(files, [&](auto* file) { return KnowsDirectory(file, directory_id); }) &&
-                          HighestRevisionOf(history) > 1;
+    const bool is_other = !knows(directory_id) && HighestRevisionOf(history) > 1;
+    if (is_other && knows(given_up_id)) continue;
     std::erase_if(files, [&](auto* file) { return !is_other && !HasGoneOnWithout(file, directory_id, revision); });
     if (files.empty()) continue;
     const auto [first, last] = std::ranges::minmax(files, {}, EndTime);

@@ -24,8 +24,9 @@ bool MayBeSuccessor(const History& other, const History& last);
 
 // Returns the highest revision of a recovery or of another cluster with data that has begun after the side of this
 // directory last served, or zero. That side has been up at `served`, and has reached `revision`. A history that ends
-// after `now` has had a wrong clock, and shows nothing.
-int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, int64_t revision, absl::Time served,
-                        absl::Time now);
+// after `now` has had a wrong clock, and shows nothing. Neither does another cluster with the directory `given_up_id`,
+// in whose place the operator has chosen this one. That id may be zero.
+int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, uint64_t given_up_id, int64_t revision,
+                        absl::Time served, absl::Time now);
 
 }  // namespace keel::server::archive

@@ -193,6 +193,24 @@ class LateArchiveTest(ArchiveCase):
             self.assertEqual(self.restored_keys(self.finds(reached[key], a)), ["early", key])
             self.wait(accept_any_loss)
 
+    def test_removing_the_notes_chooses_late_volumes_over_a_cluster_that_was_restored_without_them(self):
+        members = self.members(3, *QUICK, *FLAGS)
+        self.put(self.launch(*members)[0], "early")
+        members[0].do("snapshot", "save", "backup")
+        self.archive(members[0], "kept")
+        kill(*members)
+        for member in members:
+            os.rename(member.name, member.name + ".copy")
+            remove_note(member.name)
+            member.set("--restore-from=backup")
+        self.archive(self.launch(*members)[0], "accident")
+        kill(*members)
+        put_back(*members)
+        for member in members:
+            remove_note(member.name)
+        self.assertTrue(self.has(self.launch(*members)[0], "kept"))
+        self.advice("has found writes in its archive", *members)
+
     def test_a_restore_is_no_consent_to_lose_the_writes_of_its_first_start(self):
         old, a = (self.static(1, *FLAGS, *BRIEF)[0] for _ in range(2))
         self.launch(old)[0].do("snapshot", "save", "backup")
