@@ -47,12 +47,12 @@ void Lookout::Start(Parts parts) {
   metrics.AddInfo("keel_member_waiting_info",
                   "1 while this member waits before its start, for the cause in the label reason.",
                   [] { return Metrics::Labels(); });
-  metrics.AddInfo(
-      "keel_gone_back_info",
-      "1 for an hour after a start that has passed over later writes, for the cause in the label reason.",
-      [reason = data_.gone_back, end = Clock::Real().Now() + absl::Hours(1)] {
-        return reason.empty() || Clock::Real().Now() > end ? Metrics::Labels() : Metrics::Labels{{"reason", reason}};
-      });
+  metrics.AddInfo("keel_gone_back_info",
+                  "1 for an hour after a start that has passed over later writes, for the cause in the label reason.",
+                  [reason = data_.gone_back, end = Clock::Real().Now() + absl::Hours(1)] {
+                    return reason.empty() || Clock::Real().Now() > end ? Metrics::Labels()
+                                                                       : Metrics::Labels{{"reason", reason}};
+                  });
   metrics.AddInfo(
       "keel_other_founding_info",
       "1 while a member is missing that has called with the data of another founding. The label member has its ID.",
@@ -228,6 +228,11 @@ absl::Duration Lookout::Step() {
   const Survey survey = inquiry_.Ask(before, &hello);
   if (!is_running_) return Job::kUntilWoken;  // Stop() has cut the survey short.
   Situation situation = current();
+  // Members that have removed this one do not call it.
+  for (const joining::Standing& other : survey.answers) {
+    if (other.membership_index() > situation.own.membership_index() && !CheckLaterSide(other.ancestry()).ok())
+      return Job::kUntilWoken;
+  }
   const absl::Time answered_at = Clock::Real().Now();
   rivalled_since_ =
       ElderRival(situation.own, survey) != nullptr ? std::min(rivalled_since_, answered_at) : absl::InfiniteFuture();

@@ -45,7 +45,7 @@ class Lookout {
   // Fails if a peer's encoded ancestry has forked from this member's, which then makes a survey.
   absl::Status CheckSide(const std::string& ancestry) const;
   // Stops this member if `theirs` has entries that this process has sent as a leader, and no longer has. The process
-  // was then resumed from a snapshot of its memory. `theirs` comes from a caller with a later membership, so the
+  // was then resumed from a snapshot of its memory. `theirs` comes from a member with a later membership, so the
   // earlier voters may have formed a second majority, and committed entries that no digest shows.
   absl::Status CheckLaterSide(const joining::Ancestry& theirs) const;
 

@@ -22,7 +22,9 @@
 #include "proto/integrity.pb.h"
 #include "proto/joining.pb.h"
 #include "proto/raft.pb.h"
+#include "server/cluster/joining/join_peers.h"
 #include "server/cluster/peer/peer_calls.h"
+#include "server/cluster/peer/peer_port.h"
 #include "server/member/bootstrap.h"
 #include "server/member/start/lobby.h"
 #include "server/transport/net/client_io.h"
@@ -138,37 +140,72 @@ TEST_F(ServerTest, TellsTheOtherSideOfAForkNoHashes) {
   EXPECT_THAT(std::string(ask().message()), HasSubstr("have forked"));
 }
 
-TEST_F(ServerTest, StopsIfALaterMembershipHasEntriesThatItHasSentAndForgotten) {
-  const Config config = OneMember(dir_.path());
-  const auto ended = std::make_shared<absl::Notification>();
-  auto server = Server::Start(config, [ended](const absl::Status& why) {
-    EXPECT_EQ(why, RestartRequest());
-    ended->Notify();
-  });
-  ASSERT_TRUE(server.ok()) << server.status();
-  server_ = *std::move(server);
-  ASSERT_NO_FATAL_FAILURE(WaitReady());
-  ClientIo io("test-io");
-  RpcChannel peer(&io, config.listen_peer_urls, {});
-  PeerCalls calls;
-  const auto survey = [&](const std::string& hello) {
+// A leader meets a later membership, which has entries that the leader has sent and forgotten.
+class ResumedLeaderTest : public ServerTest {
+ protected:
+  void SetUp() override {
+    auto server = Server::Start(config_, [ended = ended_](const absl::Status& why) {
+      EXPECT_EQ(why, RestartRequest());
+      ended->Notify();
+    });
+    ASSERT_TRUE(server.ok()) << server.status();
+    server_ = *std::move(server);
+    ASSERT_NO_FATAL_FAILURE(WaitReady());
+    const absl::StatusOr<joining::Standing> own = Survey("");
+    ASSERT_TRUE(own.ok()) << own.status();
+    own_ = later_ = *own;
+    later_.set_member_id(own_.member_id() + 1);
+    later_.set_membership_index(own_.last_index() + 50);
+    later_.mutable_ancestry()->mutable_terms()->rbegin()->set_last_index(own_.last_index() + 100);
+  }
+  absl::StatusOr<joining::Standing> Survey(const std::string& hello) const {
     joining::Request request;
     request.set_hello(hello);
-    return calls.AskAndWait<joining::Standing>(&peer, "/keel.joining.Joining/Ask", request,
-                                               Clock::Real().Now() + absl::Seconds(60));
-  };
-  const absl::StatusOr<joining::Standing> own = survey("");
-  ASSERT_TRUE(own.ok()) << own.status();
+    return AskOnce<joining::Standing>(config_.listen_peer_urls[0], nullptr, "/keel.joining.Joining/Ask", request,
+                                      absl::Seconds(60));
+  }
+
+  const Config config_ = OneMember(dir_.path());
+  const std::shared_ptr<absl::Notification> ended_ = std::make_shared<absl::Notification>();
+  joining::Standing own_;
+  joining::Standing later_;
+};
+
+TEST_F(ResumedLeaderTest, StopsWhenThatSideCalls) {
   raftpb::PeerHello hello;
-  ASSERT_TRUE(hello.ParseFromString(own->hello()));
-  hello.set_to(own->member_id());
-  hello.set_from(own->member_id() + 1);
-  hello.set_membership_index(own->last_index() + 50);
-  joining::Ancestry later = own->ancestry();
-  later.mutable_terms()->rbegin()->set_last_index(own->last_index() + 100);
-  hello.set_ancestry(later.SerializeAsString());
-  ASSERT_TRUE(survey(hello.SerializeAsString()).ok());
-  EXPECT_TRUE(ended->WaitForNotificationWithTimeout(absl::Seconds(60)));
+  ASSERT_TRUE(hello.ParseFromString(own_.hello()));
+  hello.set_to(own_.member_id());
+  hello.set_from(later_.member_id());
+  hello.set_membership_index(later_.membership_index());
+  hello.set_ancestry(later_.ancestry().SerializeAsString());
+  ASSERT_TRUE(Survey(hello.SerializeAsString()).ok());
+  EXPECT_TRUE(ended_->WaitForNotificationWithTimeout(absl::Seconds(60)));
+}
+
+TEST_F(ResumedLeaderTest, StopsWhenThatSideHasRemovedItAndOnlyAnswers) {
+  later_.set_caller_is_removed(true);
+  JoinPeers peers({});
+  RpcMethods methods;
+  peers.AddTo(&methods, [this](const joining::Request&, absl::Time, const auto& answer) { answer(later_); });
+  ClientIo io("test-io");
+  PeerPort port(&io, {}, &methods);
+  Url url = config_.listen_peer_urls[0];
+  url.port = FreePort();
+  ASSERT_EQ(port.Bind({url}), absl::OkStatus());
+  port.Start();
+
+  grpc::ClientContext context;
+  Limit(&context);
+  etcdserverpb::MemberAddRequest request;
+  request.add_peerurls("http://" + url.Target());
+  request.set_islearner(true);
+  etcdserverpb::MemberAddResponse response;
+  channel_ = grpc::CreateChannel(server_->client_addresses().front().Target(), grpc::InsecureChannelCredentials());
+  // The member may stop before it has answered.
+  const grpc::Status added = etcdserverpb::Cluster::NewStub(channel_)->MemberAdd(&context, request, &response);
+  EXPECT_TRUE(ended_->WaitForNotificationWithTimeout(absl::Seconds(60))) << added.error_message();
+  port.Stop();
+  io.Stop();
 }
 
 TEST_F(ServerTest, StopEndsOpenStreamsSoon) {
