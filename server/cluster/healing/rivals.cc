@@ -36,16 +36,21 @@ bool HasRecoveredFrom(const joining::Standing& member, const joining::Standing& 
           (IsOnlyVoter(member) && (HasGivenUp(member, other) || is_sibling)));
 }
 
-// Returns true if the leader of `member` lacks a change of the membership that it has committed in its own term. Such a
-// leader was resumed from a snapshot of its memory, so its side has not served for as long as it claims.
+// Returns true if the leader of `member` lacks an entry that it has committed in its own term. Such a leader was
+// resumed from a snapshot of its memory, so its side has not served for as long as it claims.
 bool HasForgetfulLeader(const joining::Standing& member, const joining::Standing& other) {
   const uint64_t leader = member.has_leader() ? LeaderOf(member.ancestry(), member.last_term()) : 0;
-  const auto has_change = [&](const joining::Ancestry::Term& term) {
-    return term.term() == member.last_term() && term.leader_process() == leader &&
-           term.first_index() <= other.membership_index() && other.membership_index() <= term.last_index();
+  // If that leader still serves the other side too, the fork does not say on which one it has been resumed.
+  uint64_t lacked = other.last_term() > member.last_term()
+                        ? FindFork(member.ancestry(), other.ancestry()).value_or(UINT64_MAX)
+                        : UINT64_MAX;
+  if (other.membership_index() > member.membership_index()) lacked = std::min(lacked, other.membership_index());
+  const auto has_lacked = [&](const joining::Ancestry::Term& term) {
+    return term.term() == member.last_term() && term.leader_process() == leader && term.first_index() <= lacked &&
+           lacked <= term.last_index();
   };
   return leader != 0 && member.founding_id() == other.founding_id() &&
-         member.membership_index() < other.membership_index() && absl::c_any_of(other.ancestry().terms(), has_change);
+         absl::c_any_of(other.ancestry().terms(), has_lacked);
 }
 
 }  // namespace

@@ -249,7 +249,7 @@ TEST_F(DecisionTest, ASideYieldsOnlyToAnElderMajorityWithOneOfItsMembers) {
   EXPECT_EQ(Next(), kRun) << "the sides have removed each other";
 }
 
-TEST_F(DecisionTest, ALeaderThatHasForgottenItsOwnChangeOfTheMembershipOutranksNobody) {
+TEST_F(DecisionTest, ALeaderThatHasForgottenItsOwnEntryOutranksNobody) {
   const auto leader = [](uint64_t id, int64_t since, joining::Ancestry ancestry) {
     joining::Standing standing = Sound(id);
     standing.set_leads(true);
@@ -275,6 +275,14 @@ TEST_F(DecisionTest, ALeaderThatHasForgottenItsOwnChangeOfTheMembershipOutranksN
     EXPECT_EQ(stops(elder, younger), changed_at == 7);
     EXPECT_EQ(stops(younger, elder), changed_at != 7);
   }
+  // The digests show a forgotten entry, however often the membership has changed since.
+  for (joining::Standing* const side : {&elder, &younger}) {
+    joining::Marks::Mark& mark = *side->mutable_ancestry()->mutable_marks()->add_marks();
+    mark.set_index(6);
+    mark.set_digest(side->member_id());
+  }
+  EXPECT_TRUE(stops(elder, younger));
+  EXPECT_FALSE(stops(younger, elder));
 }
 
 TEST_F(DecisionTest, AMemberWaitsForTheCallOfALeaderThatItHasRefused) {
