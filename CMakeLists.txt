@@ -1,7 +1,13 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
+list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
+include(KeelCompiler)
+keel_choose_compiler()
 project(keel VERSION 0.4.0 LANGUAGES CXX DESCRIPTION "A distributed key-value coordination store")
+keel_check_compiler()
 
-set(CMAKE_CXX_STANDARD 20)
+# The installed headers stay within C++20, because programs that were written against a release use that.
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # Keel has no modules, and the scan would rule out unity builds.
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -9,7 +15,6 @@ set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 # Without this, position-independent code may not inline or directly call the functions of its own file.
 add_compile_options(-fno-semantic-interposition)
 
-list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
 include(KeelOptions)
 include(KeelDependencies)
 include(KeelRoom)

@@ -41,7 +41,9 @@ endif()
 if(absl_VERSION VERSION_LESS 20220623)
   message(FATAL_ERROR "Keel needs Abseil 20220623 or later, and ${absl_DIR} is ${absl_VERSION}")
 endif()
-if(absl_VERSION VERSION_GREATER_EQUAL 20250814)
+if(absl_VERSION VERSION_LESS 20250814)
+  add_compile_options(-Wno-cpp)  # Debian's Abseil includes <ciso646>, of which the standard library warns.
+else()
   # Current libraries deprecate names, such as Mutex::Lock(), whose replacements Debian's versions do not have.
   target_compile_options(keel_warnings INTERFACE -Wno-deprecated-declarations)
 endif()

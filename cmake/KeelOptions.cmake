@@ -18,7 +18,7 @@ option(KEEL_INSTALL "Install what is built" ${PROJECT_IS_TOP_LEVEL})
 # Every new compiler has new warnings, so they stop only a development build by the compiler that CI uses.
 set(keel_is_own_build OFF)
 if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE STREQUAL "Dev" AND NOT DEFINED ENV{CONDA_PREFIX}
-   AND "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^GNU 12\\.")
+   AND "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^GNU 16\\.")
   set(keel_is_own_build ON)
 endif()
 option(KEEL_WARNINGS_AS_ERRORS "Treat compiler warnings as errors" ${keel_is_own_build})

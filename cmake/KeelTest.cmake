@@ -96,7 +96,11 @@ function(keel_python_tests prefix)
                   KEELD=$<TARGET_FILE:keeld> KEELCTL=$<TARGET_FILE:keelctl>)
   foreach(subject IN LISTS ARG_UNPARSED_ARGUMENTS ARG_EXTENDED)
     set(name ${prefix}.${subject})
-    add_test(NAME ${name} COMMAND ${KEEL_SYSTEM_PYTHON3} -B -m unittest -v ${subject}_test)
+    set(python ${KEEL_PYTHON3})
+    if(subject IN_LIST ARG_EXTENDED)
+      set(python ${KEEL_SYSTEM_PYTHON3})
+    endif()
+    add_test(NAME ${name} COMMAND ${python} -B -m unittest -v ${subject}_test)
     # A cost makes ctest start these long tests before the short ones.
     set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} COST 60 ENVIRONMENT "${environment}"
                          SKIP_REGULAR_EXPRESSION "OK \\(skipped=" SKIP_RETURN_CODE 77)

@@ -8,7 +8,7 @@ if(NOT KEEL_SANITIZE)
 endif()
 
 find_program(KEEL_PYTHON3 python3 REQUIRED)
-# Debian's Python modules, such as YAML and Selenium, need the system's Python.
+# The extended tests use Debian's Python modules, such as YAML and Selenium, and those need the system's Python.
 find_program(KEEL_SYSTEM_PYTHON3 python3 HINTS /usr/bin REQUIRED)
 
 keel_test_folders(. support)

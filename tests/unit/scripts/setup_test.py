@@ -18,6 +18,7 @@ APT_GET = f"""[ "$1" = install ] || exit 0
     usr/sbin/policy-rc.d etcd start
     [ $? = 101 ] || touch started
     """
+PIPX = 'echo "$@" >>"$DPKG_ROOT/asked"'
 
 
 class SetupTest(unittest.TestCase):
@@ -26,8 +27,13 @@ class SetupTest(unittest.TestCase):
         for folder in "bin", "usr/sbin", "etc/rc2.d", WANTS:
             (self.root / folder).mkdir(parents=True)
         (self.root / WANTS / "ssh.service").symlink_to("/lib/systemd/system/ssh.service")
-        for name, script in {"apt-get": APT_GET, "dpkg-query": "echo ' installed=cmake '", "sudo": 'exec "$@"', "cmake": "exit 1"}.items():
+        for name, script in {"apt-get": APT_GET, "dpkg-query": "echo ' installed=mold '", "sudo": 'exec "$@"', "pipx": PIPX}.items():
             self.program(f"bin/{name}", script)
+        self.toolchain("16", "4.4.0")
+
+    def toolchain(self, compiler, cmake):
+        self.program("bin/c++", f"echo {compiler}")
+        self.program("bin/cmake", f"echo cmake version {cmake}; exit 1")
 
     def program(self, path, script):
         (self.root / path).write_text(f"#!/bin/sh\n{script}\n")
@@ -64,7 +70,6 @@ class SetupTest(unittest.TestCase):
 
     def test_another_system_is_pointed_to_conda_whose_libraries_then_suffice(self):
         (self.root / "include/rocksdb").mkdir(parents=True)
-        self.program("bin/c++", "")
         for codename in "noble", "trixie":
             (self.root / "etc/os-release").write_text(f"VERSION_CODENAME={codename}\n")
             self.assertEqual(self.status_of("setup", "@test-build", conda=str(self.root)), 0)
@@ -74,10 +79,18 @@ class SetupTest(unittest.TestCase):
             (self.root / "asked").unlink()
 
     def test_each_command_asks_only_for_its_own_packages(self):
-        known = {"cmake", "g++", "libgtest-dev", "etcd-server", "chromium"}
-        for command, wanted in (["demo"], {"g++"}), (["test"], known - {"cmake", "chromium"}), (["test", "--all"], known - {"cmake"}):
+        known = {"mold", "g++", "libgtest-dev", "etcd-server", "chromium"}
+        for command, wanted in (["demo"], {"g++"}), (["test"], known - {"mold", "chromium"}), (["test", "--all"], known - {"mold"}):
             self.assertEqual(self.status_of(*command), 1, "the stand-in for cmake ends the command")
             self.assertEqual(self.asked() & known, wanted, command)
+
+    def test_only_an_old_toolchain_is_replaced(self):
+        new_cmake = {"pipx", "cmake>=4.4"}
+        for compiler, cmake, wanted in ("16.2.0", "4.10.1", set()), ("12", "4.4.0", {"clang-22"}), ("17", "3.31.6", new_cmake):
+            self.toolchain(compiler, cmake)
+            self.assertEqual(self.status_of("setup", "@build"), 0)
+            self.assertEqual(self.asked() & {"clang-22", *new_cmake}, wanted, (compiler, cmake))
+            (self.root / "asked").unlink()
 
     def test_a_slip_installs_nothing(self):
         for command in "setup @tests", "demo --kep", "build keeld", "test rafts", "test -R Vote raft", "test base -R", "soak ten":
