@@ -56,7 +56,7 @@ absl::Status WriteNew(const std::string& path, const std::string& bytes, const A
 }
 
 absl::Status Replace(const std::string& path, const std::string& bytes, const Access& access) {
-  struct stat before {};
+  struct stat before{};
   const bool is_there = stat(path.c_str(), &before) == 0;
   const std::string unfinished = path + ".new";
   unlink(unfinished.c_str());  // An interrupted attempt may have left this file.
@@ -88,7 +88,7 @@ absl::StatusOr<std::string> ReadPemFile(const std::string& path) {
 }
 
 void WarnIfWorldReadable(const std::string& path, const std::string& secret) {
-  struct stat facts {};
+  struct stat facts{};
   if (stat(path.c_str(), &facts) != 0 || !S_ISREG(facts.st_mode) || (facts.st_mode & S_IROTH) == 0) return;
   KEEL_LOG_WARN(absl::StrCat("everybody on this machine can read ", secret, "; chmod 600 it"), {{"file", path}});
 }
@@ -114,7 +114,7 @@ absl::StatusOr<std::string> ReadPasswordFile(const std::string& path) {
 
 std::optional<PairFiles> FindPair(const std::string& dir, const std::vector<std::string>& names) {
   for (const std::string& name : names) {
-    const PairFiles files{.cert = absl::StrCat(dir, "/", name, ".crt"), .key = absl::StrCat(dir, "/", name, ".key")};
+    PairFiles files{.cert = absl::StrCat(dir, "/", name, ".crt"), .key = absl::StrCat(dir, "/", name, ".key")};
     if (access(files.cert.c_str(), F_OK) == 0) return files;
   }
   return std::nullopt;

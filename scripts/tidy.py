@@ -18,12 +18,13 @@ from pathlib import Path
 from tidy_batches import Batch, make_batches
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "keel-lint")
-TIDY = Path(shutil.which("clang-tidy") or "clang-tidy").resolve()
+TIDY = Path(shutil.which("clang-tidy-22") or "clang-tidy-22").resolve()
 # Limits the analyzer's depth. By default it spends seconds on each function, mostly inside libraries.
 ANALYZER = os.environ.get("KEEL_LINT_ANALYZER", "mode=shallow,max-nodes=5000,c++-stdlib-inlining=false")
 EXTRA_FLAGS = ["-Wno-unknown-warning-option", "-Qunused-arguments", "-Xclang", "-analyzer-config", "-Xclang", ANALYZER]
 # As errors of the compiler, these findings would also be reported in the files that are exempt.
 EXTRA_FLAGS += ["-Wthread-safety", "-Wno-error=thread-safety"]
+EXTRA_FLAGS += ["--no-default-config"]  # The code must also compile with Debian's own standard library.
 PLANTED = """#include "absl/base/thread_annotations.h"
 int Planted(bool b) { int* p = 0; return b ? *p : 0; }
 struct ABSL_LOCKABLE Mutex {} mutex;

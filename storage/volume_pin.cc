@@ -51,8 +51,8 @@ absl::Status VolumePin::Check(const std::string& path) {
     for (const auto& [dir, fd] : pin->parts_) {
       // The state is then the only place that can keep the writes of the former log.
       if (dir == pin->prefix_ + "log" && path.starts_with(pin->prefix_ + "state/")) continue;
-      struct stat named {};
-      struct stat pinned {};
+      struct stat named{};
+      struct stat pinned{};
       if (::stat(dir.c_str(), &named) != 0 || ::fstat(fd, &pinned) != 0) continue;
       if (named.st_dev == pinned.st_dev && named.st_ino == pinned.st_ino) continue;
       return absl::UnavailableError(

@@ -47,8 +47,8 @@ absl::StatusOr<absl::Duration> Rounds::Load(Cluster& cluster, const WorkloadOpti
   absl::StatusOr<ServerUsage> before = ServerUsage{};
   absl::StatusOr<ServerUsage> after = ServerUsage{};
   const std::vector<pid_t> pids = cluster.pids();
-  KEEL_RETURN_IF_ERROR(RunWorkload(
-      load, [&] { before = ReadServerUsage(pids); }, [&] { after = ReadServerUsage(pids); }, result));
+  KEEL_RETURN_IF_ERROR(
+      RunWorkload(load, [&] { before = ReadServerUsage(pids); }, [&] { after = ReadServerUsage(pids); }, result));
   KEEL_RETURN_IF_ERROR(before.status());
   KEEL_RETURN_IF_ERROR(after.status());
   if (!result->errors.empty()) {

@@ -59,7 +59,7 @@ class Wave {
     int64_t serving = 0;
   };
 
-  bool Slide(double StageSelector::*share, double goal) {
+  bool Slide(double StageSelector::* share, double goal) {
     StageSelector end = selector_;
     end.*share = goal;
     const double direction = goal > selector_.*share ? 1 : -1;

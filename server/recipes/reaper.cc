@@ -7,8 +7,7 @@ Reaper::Reaper(Store* store, Rules rules)
       store_(*store),
       watch_(store, rules.prefix),
       requests_(store),
-      job_(
-          "reaper", [this] { return Step(); }, store->scheduler()) {
+      job_("reaper", [this] { return Step(); }, store->scheduler()) {
   job_.Start(absl::Seconds(1));
 }
 

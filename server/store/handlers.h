@@ -185,9 +185,7 @@ void ChangeAuth(const StoreParts& parts, const Caller& caller, auth::Change chan
                 pb::ResponseHeader* header, Done done);
 
 template <typename Request>
-concept CarriesPassword = requires(Request request) {
-  request.mutable_password();
-};
+concept CarriesPassword = requires(Request request) { request.mutable_password(); };
 
 // Handles the auth requests for which OperationOf() is defined above.
 template <typename Request, typename Response>

@@ -41,6 +41,7 @@ std::optional<std::vector<uint64_t>> SparedMembers(const raft::Node& node, uint6
   if (node.leader() != raft::MemberId(self)) return std::nullopt;
   std::vector<uint64_t> spared;
   const raft::NodeStatus status = node.status();
+  spared.reserve(status.core.membership.observers.size());
   for (const raft::MemberId observer : status.core.membership.observers) spared.push_back(observer.value());
   for (const raft::FollowerStatus& follower : status.followers) {
     if (follower.spared) spared.push_back(follower.id.value());

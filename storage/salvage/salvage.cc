@@ -141,7 +141,9 @@ NamespaceUses EmptyUses(const MetaEntries& meta, const DamagedState& state) {
 
 void CountKey(const KeyValueFields& fields, NamespaceUses* uses) {
   auto use = uses->upper_bound(fields.key);
-  if (use == uses->begin() || !fields.key.starts_with((--use)->first) || !use->second.Covers(fields.key)) return;
+  if (use == uses->begin()) return;
+  --use;
+  if (!fields.key.starts_with(use->first) || !use->second.Covers(fields.key)) return;
   ++use->second.keys;
   use->second.bytes += static_cast<int64_t>(fields.key.size() + fields.value.size());
 }

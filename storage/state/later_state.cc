@@ -90,7 +90,7 @@ absl::StatusOr<bool> IsLaterGeneration(const std::string& generation, const std:
 // Makes a folder damaged-N, and lets `move` create the generation in it.
 absl::StatusOr<std::string> SetAside(const std::string& state_dir,
                                      absl::FunctionRef<absl::Status(const std::string& to)> move) {
-  KEEL_ASSIGN_OR_RETURN(const std::string folder, CreateAsideFolder(state_dir));
+  KEEL_ASSIGN_OR_RETURN(std::string folder, CreateAsideFolder(state_dir));
   const std::string name = absl::StrCat(kGenerationPrefix, 1);
   KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), folder + "/CURRENT", name + "\n"));
   // The mark is first, so that no crash leaves a later state without one.

@@ -57,7 +57,7 @@ absl::StatusOr<std::shared_ptr<void>> UseTls(CURL* curl, const TlsOptions& tls) 
   KEEL_ASSIGN_OR_RETURN(std::vector<OpenSslPtr<X509>> authorities, ParseCertificates(bundle));
   // Give libcurl one CA certificate, only to keep it from loading the system's. InstallTrust() sets the real ones.
   SetPem(curl, CURLOPT_CAINFO_BLOB, PemOf(authorities.front().get()));
-  const std::shared_ptr<void> trust = std::make_shared<TrustStore>(std::move(authorities));
+  std::shared_ptr<void> trust = std::make_shared<TrustStore>(std::move(authorities));
   curl_easy_setopt(curl, CURLOPT_SSL_CTX_FUNCTION, InstallTrust);
   curl_easy_setopt(curl, CURLOPT_SSL_CTX_DATA, trust.get());
   return trust;

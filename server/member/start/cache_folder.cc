@@ -31,12 +31,12 @@ void RemoveOldestCacheFiles(const std::string& extension) {
 
 absl::StatusOr<std::string> CacheFolder(bool creates) {
   if (const char* const given = std::getenv("CACHE_DIRECTORY"); given != nullptr && *given == '/') {
-    const std::string first(*absl::StrSplit(given, ':').begin());
+    std::string first(*absl::StrSplit(given, ':').begin());
     if (creates) KEEL_RETURN_IF_ERROR(storage::CreateDirs(first));
     return first;
   }
-  const std::string folder = absl::StrCat("/var/tmp/keel-", ::geteuid());
-  struct stat file {};
+  std::string folder = absl::StrCat("/var/tmp/keel-", ::geteuid());
+  struct stat file{};
   if ((creates && ::mkdir(folder.c_str(), S_IRWXU) != 0 && errno != EEXIST) || ::lstat(folder.c_str(), &file) != 0)
     return absl::ErrnoToStatus(errno, folder);
   // Every user can create that name, and could then keep the member from starting.

@@ -27,7 +27,7 @@ std::string AddressMarkOf(const Config& config) {
 }
 
 absl::Time ModifiedAt(const std::string& path) {
-  struct stat file {};
+  struct stat file{};
   return ::stat(path.c_str(), &file) == 0 ? absl::TimeFromTimespec(file.st_mtim) : absl::InfinitePast();
 }
 

@@ -58,7 +58,7 @@ class Lobby {
 
   absl::StatusOr<Bootstrapped> Run() {
     while (!outcome_.has_value()) {
-      const absl::Status failure = Round();
+      absl::Status failure = Round();
       if (failure.ok()) continue;
       if (!MayPass(failure)) return failure;
       data_.Close();

@@ -34,9 +34,8 @@ absl::Status HolderChangedError() {
 class LockSurvey {
  public:
   LockSurvey(const Store* store, const LockSources& layers, const Caller* caller, const storage::ReadView* view)
-      : store_(*store), reading_{*view, [store, caller](const Needs& needs) {
-                                   return store->Authorize(*caller, needs).ok();
-                                 }} {
+      : store_(*store),
+        reading_{*view, [store, caller](const Needs& needs) { return store->Authorize(*caller, needs).ok(); }} {
     sources_.insert(sources_.end(), layers.begin(), layers.end());
   }
 
@@ -63,7 +62,8 @@ class LockSurvey {
       lock.set_protocol(sources_[source]->protocol());
       lock.set_name(name);
       Describe(std::move(found), ages, &lock);
-      if (!share->Grow(bytes += lock.SpaceUsedLong()) || places >= kListedPlacesMax || store_.clock().Now() > end)
+      bytes += lock.SpaceUsedLong();
+      if (!share->Grow(bytes) || places >= kListedPlacesMax || store_.clock().Now() > end)
         break;
     }
     return absl::OkStatus();

@@ -144,8 +144,8 @@ std::string AuditLog::LineOf(const Entry& entry) const {
 }
 
 absl::Status AuditLog::Reopen() {
-  struct stat named {};
-  struct stat held {};
+  struct stat named{};
+  struct stat held{};
   if (fd_ >= 0 && stat(options_.path.c_str(), &named) == 0 && fstat(fd_, &held) == 0 && named.st_ino == held.st_ino &&
       named.st_dev == held.st_dev) {
     return absl::OkStatus();

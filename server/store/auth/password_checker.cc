@@ -37,11 +37,7 @@ std::string RandomKey() {
 }  // namespace
 
 PasswordChecker::PasswordChecker(int cost, const Clock* clock, Scheduler* scheduler)
-    : cost_(cost),
-      clock_(*clock),
-      key_(RandomKey()),
-      job_(
-          "passwords", [this] { return Step(); }, scheduler) {
+    : cost_(cost), clock_(*clock), key_(RandomKey()), job_("passwords", [this] { return Step(); }, scheduler) {
   job_.Start(Job::kUntilWoken);
 }
 

@@ -49,7 +49,7 @@ void ReportReset(const Member& member, const absl::Status& status) {
 }  // namespace
 
 absl::Status RequestRootReset(const std::string& data_dir, const std::string& password) {
-  struct stat owner {};
+  struct stat owner{};
   if (stat((data_dir + "/" + storage::kIdentityName).c_str(), &owner) != 0) {
     return storage::ErrnoStatus(errno, "find a member's data in " + data_dir);
   }

@@ -64,8 +64,7 @@ void HistoryTrimmer::Compact(const CommandFamily& family) {
 
 void HistoryTrimmer::AwaitRoom(const Caller& caller, Done done) {
   if (!is_compacting_ || !is_urgent_) return done(absl::OkStatus());
-  monitor_.Poll(
-      {.client_deadline = caller.deadline}, [this] { return !is_compacting_; }, std::move(done));
+  monitor_.Poll({.client_deadline = caller.deadline}, [this] { return !is_compacting_; }, std::move(done));
 }
 
 }  // namespace keel::server

@@ -63,7 +63,7 @@ std::optional<NamespaceRates::Refusal> NamespaceRates::Admit(const storage::Name
                                                              absl::Time now) {
   const TouchedNamespaces spaces = NamespacesTouchedBy(book, needs);
   if (spaces.empty()) return std::nullopt;
-  Rate Meter::*const kind = needs.creates_watch ? &Meter::watches : &Meter::requests;
+  Rate Meter::* const kind = needs.creates_watch ? &Meter::watches : &Meter::requests;
   const auto limit_of = [&needs](const storage::Namespace* space) {
     return needs.creates_watch ? space->definition().watches_per_second() : space->definition().requests_per_second();
   };

@@ -62,7 +62,7 @@ class CurlTransfer {
   }
 
   template <typename Value>
-  requires std::is_scalar_v<Value>
+    requires std::is_scalar_v<Value>
   void Set(CURLoption option, Value value) {
     if constexpr (std::is_integral_v<Value> || std::is_enum_v<Value>) {
       curl_easy_setopt(handle(), option, static_cast<long>(value));

@@ -55,7 +55,7 @@ TlsSource::FileStates TlsSource::Look() const {
   for (const std::string* path :
        {&options_.cert_file, &options_.key_file, &options_.trusted_ca_file, &options_.crl_file}) {
     FileState& state = states[next++];
-    struct stat facts {};
+    struct stat facts{};
     if (path->empty() || stat(path->c_str(), &facts) != 0) continue;
     const int64_t changed = Nanoseconds(facts.st_ctim);
     state = {.modified_ns = Nanoseconds(facts.st_mtim),

@@ -59,10 +59,12 @@ bool HasReturnedBehind(const FileList& late, const FileList& early, const Chains
 bool OverlapOutOfOrder(const FileList& a, const FileList& b) {
   const auto overtakes = [](const FileList& further, const FileList& other) {
     const ArchiveFile* const end = other.back();
-    return BeginOf(further).position.index < EndIndex(end) &&
-           std::ranges::any_of(further, [end](const ArchiveFile* file) {
-             return EndIndex(file) > EndIndex(end) && file->name.sequence <= end->name.sequence;
-           });
+    return BeginOf(further).position.index < EndIndex(end) && std::ranges::any_of(
+                                                                  further,
+                                                                  [end](const ArchiveFile* file) {
+                                                                    return EndIndex(file) > EndIndex(end) &&
+                                                                           file->name.sequence <= end->name.sequence;
+                                                                  });
   };
   return overtakes(a, b) || overtakes(b, a);
 }

@@ -16,6 +16,7 @@ TEST(LogTest, DevStdoutIsWrittenToThoughItIsASocket) {
   int ends[2];
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
   const int before = dup(STDOUT_FILENO);
+  if (before < 0) FAIL() << "cannot keep the standard output";
   ASSERT_EQ(dup2(ends[0], STDOUT_FILENO), STDOUT_FILENO);
   const absl::Status status = ConfigureLog({.outputs = {"/dev/stdout"}});
   if (status.ok()) KEEL_LOG_INFO("a line for the journal");

@@ -25,7 +25,7 @@ constexpr absl::Duration kDay = absl::Hours(24);
 std::string Whole(const std::string& path) { return ReadPemFile(path).value_or("unreadable"); }
 
 int ModeOf(const std::string& path) {
-  struct stat facts {};
+  struct stat facts{};
   return stat(path.c_str(), &facts) == 0 ? facts.st_mode & 0777 : -1;
 }
 

@@ -53,7 +53,7 @@ absl::StatusOr<CertificateFile> ReadCertificateFile(const std::string& file) {
   read.certificates = *std::move(certificates);
   read.key_file = KeyFileBeside(file);
   if (read.key_file.empty()) return read;
-  struct stat facts {};
+  struct stat facts{};
   read.key_is_open = stat(read.key_file.c_str(), &facts) == 0 && (facts.st_mode & S_IROTH) != 0;
   const auto key = ReadPemFile(read.key_file);
   read.key = key.ok() ? CheckKeyBelongs(pem, *key) : absl::PermissionDeniedError("cannot be read by you");

@@ -23,7 +23,7 @@ class EchoOff {
  public:
   EchoOff() {
     tcgetattr(STDIN_FILENO, &terminal_with_echo);
-    struct sigaction restore {};
+    struct sigaction restore{};
     restore.sa_flags = SA_RESETHAND;
     restore.sa_handler = [](int number) {
       tcsetattr(STDIN_FILENO, TCSANOW, &terminal_with_echo);

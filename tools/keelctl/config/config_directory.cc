@@ -46,7 +46,8 @@ class ConfigWalk {
     if (!std::filesystem::is_regular_file(status)) return Unreadable(path, "not a regular file");
     const uintmax_t size = std::filesystem::file_size(path, error);
     if (error) return Unreadable(path, error.message());
-    if ((bytes_ += size) > kConfigBytesMax) return Unreadable(path, "the directory holds more than 64 MiB");
+    bytes_ += size;
+    if (bytes_ > kConfigBytesMax) return Unreadable(path, "the directory holds more than 64 MiB");
     std::string& text = found.files[name];
     text.resize(size);
     if (!std::ifstream(path, std::ios::binary).read(text.data(), static_cast<std::streamsize>(size))) {

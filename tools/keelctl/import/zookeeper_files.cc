@@ -57,7 +57,7 @@ void DecodeOwner(zk::Node* node) {
 
 template <typename Key, typename Value>
 struct JutePair {
-  Key key = {};
+  Key key = {};  // NOLINT(bugprone-invalid-enum-default-initialization): the reader sets it.
   Value value = {};
 
   static auto Fields(auto& self) { return std::tie(self.key, self.value); }

@@ -48,7 +48,8 @@ absl::Status MigrationCopier::Load() {
   int64_t done = 0;
   absl::Status added;  // This is kept apart, so that an error of Keel's is not reported as damage in the snapshot.
   const auto add = [&](storage::ChangeId change, const storage::KeyValueFields& kv) {
-    if (++done % 1024 == 0 || done == total) bar.Show(done, total, absl::StrCat(done, " of ", total, " changes"));
+    ++done;
+    if (done % 1024 == 0 || done == total) bar.Show(done, total, absl::StrCat(done, " of ", total, " changes"));
     return added = keel_.Add(change.sub, kv);
   };
   const absl::Status read = storage::ForEachEtcdChange(snapshot.image, add);

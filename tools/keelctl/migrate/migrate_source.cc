@@ -44,7 +44,7 @@ absl::StatusOr<ResponseHeader> MigrationSource::Head() {
 absl::StatusOr<int64_t> MigrationSource::CompactRevision(int64_t known) {
   return retry_("etcd", [&]() -> absl::StatusOr<int64_t> {
     const int64_t oldest = std::max<int64_t>(known, 1);
-    const absl::Status read = etcd_.kv().Get(kMigrationProbeKey, {.revision = oldest}).status();
+    absl::Status read = etcd_.kv().Get(kMigrationProbeKey, {.revision = oldest}).status();
     if (read.ok()) return known;
     if (!absl::IsOutOfRange(read)) return read;
     // A refused watch is the only cheap answer that names the compact revision.

@@ -120,8 +120,7 @@ void AddNamespaceCommands(CLI::App& app, Context& context, Outcome& outcome) {
       AddCommand(*group, "set", "create a namespace, or change what the flags name", Formats::kTextOrJson, context,
                  outcome, [&context, flags] { return RunNamespaceSet(context, *flags); });
   const auto add_flag = [set](const char* name, std::optional<std::string>* value, const char* help) {
-    set->add_option_function<std::string>(
-        name, [value](const std::string& text) { *value = text; }, help);
+    set->add_option_function<std::string>(name, [value](const std::string& text) { *value = text; }, help);
   };
   add_flag("--owner", &flags->owner, "user:NAME or role:NAME, who may see the namespace's use; or none");
   add_flag("--max-bytes", &flags->max_bytes, "total size of its keys and values, such as 500MB; 0: no limit");

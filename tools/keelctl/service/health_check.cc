@@ -82,7 +82,7 @@ std::string WithoutLogin(std::string url) {
 }  // namespace
 
 absl::StatusOr<HealthCheck> ParseCheckUrl(const std::string& text) {
-  const absl::Status invalid = absl::InvalidArgumentError(
+  absl::Status invalid = absl::InvalidArgumentError(
       absl::StrCat("--check: '", text,
                    "' is not http://HOST[:PORT]/PATH, https://..., tcp://HOST:PORT, grpc://HOST:PORT[/SERVICE] or "
                    "grpcs://...; for a command, use --check-command"));

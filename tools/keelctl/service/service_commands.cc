@@ -258,7 +258,7 @@ Outcome WatchServices(Context& context, const ServiceQuery& query) {
     const absl::Status& status = services.status();
     if (!status.ok() && !client::IsWorthAnotherTry(status)) return Outcome::Of(status);
     if (std::exchange(was_away, !status.ok()) == status.ok()) {
-      context.err << (status.ok() ? "connected again" : ErrorText(status) + "; trying again") << std::endl;
+      context.err << (status.ok() ? "connected again" : ErrorText(status) + "; trying again") << '\n' << std::flush;
     }
     if (status.ok()) {
       printer.Print(*services);

@@ -157,7 +157,7 @@ class PastFinder {
     const WatchOptions deletes{.prefix = true, .start_revision = 1, .without_puts = !view_.selection.is_tree()};
     KEEL_ASSIGN_OR_RETURN(const LastChange last, FindLastChange(client_, view_.selection, deletes, now_.revision));
     if (const objects::Deletions& found = last.deletions; found.last.keys > 0) {
-      const std::string cut = found.CompactionWarning();
+      std::string cut = found.CompactionWarning();
       if (!cut.empty() && !target_.archive.empty()) {
         searched_from_ = last.deleted_at;
         return absl::OutOfRangeError(cut);

@@ -63,7 +63,7 @@ void RequestObserver::Stop() {
 }
 
 void RequestObserver::AddCounters(Metrics* metrics) const {
-  const auto add = [&](const char* name, const char* help, std::atomic<uint64_t> TraceCounters::*counter) {
+  const auto add = [&](const char* name, const char* help, std::atomic<uint64_t> TraceCounters::* counter) {
     metrics->AddSeries(
         {.name = name, .help = help, .kind = Metrics::Series::Kind::kCounter, .value = [counters = counters_, counter] {
            return static_cast<double>(*counters.*counter);

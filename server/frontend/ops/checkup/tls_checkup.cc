@@ -85,6 +85,7 @@ class TlsExamination {
   void PlainText() {
     if (plain_.empty()) return;
     std::vector<std::string> ports;
+    ports.reserve(plain_.size());
     for (const auto& [port, members] : plain_) {
       ports.push_back(absl::StrCat("the ", port, " port of ", absl::StrJoin(members, ", ")));
     }

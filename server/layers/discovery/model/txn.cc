@@ -181,7 +181,7 @@ absl::StatusOr<consulpb::TxnReply> ExecuteTxn(const consulpb::Txn& txn, const Co
   consulpb::TxnReply reply;
   TxnRun run(context, &reply);
   for (int i = 0; i < txn.operations_size(); ++i) {
-    const absl::Status status = run.Run(txn.operations(i));
+    absl::Status status = run.Run(txn.operations(i));
     if (status.ok()) continue;
     if (!absl::IsAborted(status) && !absl::IsInvalidArgument(status)) return status;
     consulpb::TxnReply::Failure& failure = *reply.add_failures();

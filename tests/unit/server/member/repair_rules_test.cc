@@ -9,8 +9,7 @@ namespace {
 class RepairRulesTest : public testing::Test {
  protected:
   RepairStep Step(bool has_failed = false, bool has_followed = false) const {
-    return NextRepairStep(
-        status_, has_failed, [this](raft::MemberId id) { return id != away_; }, has_followed, needs_);
+    return NextRepairStep(status_, has_failed, [this](raft::MemberId id) { return id != away_; }, has_followed, needs_);
   }
 
   raft::CoreStatus status_{.id = raft::MemberId(1),

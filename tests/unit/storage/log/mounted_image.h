@@ -38,6 +38,7 @@ class MountedImage {
 
  private:
   bool Run(const std::string& command) {
+    // NOLINTNEXTLINE(bugprone-command-processor): the tests write these commands themselves.
     if (std::system((command + " >/dev/null 2>&1").c_str()) == 0) return true;
     if (why_not_.empty()) why_not_ = "this needs root, loop devices and the programs: " + command;
     return false;

@@ -31,9 +31,8 @@ TEST(PrinterJsonTest, WithHexEveryIdIsThereAsTextToo) {
   EXPECT_EQ(with["header"]["cluster_id_hex"], "cdf818194e3a8c32");
   EXPECT_FALSE(Printed(false, get)["kvs"][0].contains("lease_hex"));
 
-  const nlohmann::json list = Printed(true, [&](Printer& printer) {
-    printer.LeaseList({.header = header, .leases = {kLease, 1}});
-  });
+  const nlohmann::json list =
+      Printed(true, [&](Printer& printer) { printer.LeaseList({.header = header, .leases = {kLease, 1}}); });
   EXPECT_EQ(list["leases"][0]["id_hex"], "694d9ce51b3ff0e1");
   EXPECT_EQ(list["leases"][1]["id_hex"], "0000000000000001");
   const nlohmann::json granted =
