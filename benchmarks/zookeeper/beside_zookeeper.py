@@ -1,4 +1,4 @@
-"""Measures ZooKeeper's protocol on Keel and on ZooKeeper 3.9, three members each. It needs Go and Maven."""
+"""Measures ZooKeeper's protocol on Keel and on ZooKeeper 3.10, three members each. It needs Go and Maven."""
 
 import importlib
 import os

@@ -1,4 +1,4 @@
-"""Keel and ZooKeeper 3.9 get the same requests, and must give the same replies and notifications."""
+"""Keel and ZooKeeper 3.10 get the same requests, and must give the same replies and notifications."""
 
 import collections
 
