@@ -158,9 +158,10 @@ class StartRules {
     const std::optional<std::string> leftover = FindLeftoverRestore(own_, data, survey_);
     if (!cause.has_value()) return leftover.has_value() ? Decision{kWait, *leftover} : Decision{kFound};
     return {.step = kWait,
-            .reason = data.restore_from.empty()
-                          ? "an archive or a backup may hold the cluster's writes, so it needs --restore-from"
-                          : kNotRestored,
+            .reason =
+                data.restore_from.empty()
+                    ? "an archive or a backup may hold the cluster's writes, so it needs --restore-from, or its volume"
+                    : kNotRestored,
             .cause = *cause};
   }
   Decision Found() const {
@@ -517,8 +518,9 @@ class StartRules {
         archivist != nullptr && votes && own_.waits() && !IsLastResort() && !IsForced()) {
       return Decision{kWait, archivist->name() + " has archived entries that no voter which answers holds"};
     }
-    if (!(own_.is_set_back() || own_.is_superseded()) || Leader() != nullptr || fellows_.NextSetBack() == &own_)
-      return std::nullopt;
+    // The members of a side stop one after the other, so its last leader must not call the first ones back.
+    const bool is_led = Leader() != nullptr && (!own_.has_yielded() || fellows_.CanElect(&Standing::has_leader));
+    if (!(own_.is_set_back() || own_.is_superseded()) || is_led || fellows_.NextSetBack() == &own_) return std::nullopt;
     if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;
     if (own_.has_yielded() && FindAnswer(&Standing::leads) != nullptr) {
       return Decision{kWait, TroubleOf(own_) +

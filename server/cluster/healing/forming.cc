@@ -12,7 +12,8 @@ std::optional<std::string> WhyNotBeginEmpty(const joining::Standing& own, const 
     return absl::StrCat(
         "all members are empty, but the archive ",
         data.has_archived_files ? "holds an earlier cluster" : "cannot be checked (" + data.archive_error + ")",
-        "; restart the members with --restore-from=", data.archive_dir, ", or with --form-empty to begin without data");
+        "; mount their volumes, or restart the members with --restore-from=", data.archive_dir,
+        ", or with --form-empty to begin without data");
   }
   for (const joining::Standing& other : others.answers) {
     if (!other.restores() && (!other.archive_is_in_use() || forms_empty)) continue;

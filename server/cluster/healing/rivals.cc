@@ -4,6 +4,7 @@
 #include "absl/algorithm/container.h"
 #include "server/cluster/healing/known_urls.h"
 #include "server/cluster/peer/ancestry.h"
+#include "server/cluster/peer/marks.h"
 
 namespace keel::server {
 namespace {
@@ -36,21 +37,35 @@ bool HasRecoveredFrom(const joining::Standing& member, const joining::Standing& 
           (IsOnlyVoter(member) && (HasGivenUp(member, other) || is_sibling)));
 }
 
-// Returns true if the leader of `member` lacks an entry that it has committed in its own term. Such a leader was
-// resumed from a snapshot of its memory, so its side has not served for as long as it claims.
+// Returns the term that has the committed entry with this index, or null.
+const joining::Ancestry::Term* FindTermAt(uint64_t index, const joining::Standing& member) {
+  const auto found = absl::c_find_if(member.ancestry().terms(), [index](const joining::Ancestry::Term& term) {
+    return term.first_index() <= index && index <= term.last_index();
+  });
+  return found != member.ancestry().terms().end() ? &*found : nullptr;
+}
+
+// Returns true if the leader of `member` lacks a change of the membership that it has committed in its own term. Such a
+// leader was resumed from a snapshot of its memory, so its side has not served for as long as it claims.
 bool HasForgetfulLeader(const joining::Standing& member, const joining::Standing& other) {
-  const uint64_t leader = member.has_leader() ? LeaderOf(member.ancestry(), member.last_term()) : 0;
-  // If that leader still serves the other side too, the fork does not say on which one it has been resumed.
-  uint64_t lacked = other.last_term() > member.last_term()
-                        ? FindFork(member.ancestry(), other.ancestry()).value_or(UINT64_MAX)
-                        : UINT64_MAX;
-  if (other.membership_index() > member.membership_index()) lacked = std::min(lacked, other.membership_index());
-  const auto has_lacked = [&](const joining::Ancestry::Term& term) {
-    return term.term() == member.last_term() && term.leader_process() == leader && term.first_index() <= lacked &&
-           lacked <= term.last_index();
-  };
-  return leader != 0 && member.founding_id() == other.founding_id() &&
-         absl::c_any_of(other.ancestry().terms(), has_lacked);
+  const joining::Ancestry::Term* const changed = FindTermAt(other.membership_index(), other);
+  return member.has_leader() && member.membership_index() < other.membership_index() && changed != nullptr &&
+         changed->term() == member.last_term() && changed->leader_process() != 0 &&
+         changed->leader_process() == LeaderOf(member.ancestry(), member.last_term());
+}
+
+// One process can commit two entries under one id only if it was resumed. Returns true if one has, and has led the side
+// of `member` for longer than that of `other`, so that it was resumed there.
+bool HasHadResumedLeader(const joining::Standing& member, const joining::Standing& other) {
+  const std::optional<uint64_t> fork = FindFork(member.ancestry().marks(), other.ancestry().marks());
+  if (!fork.has_value()) return false;
+  const joining::Ancestry::Term* const ours = FindTermAt(*fork, member);
+  const joining::Ancestry::Term* const theirs = FindTermAt(*fork, other);
+  if (ours == nullptr || theirs == nullptr || ours->term() != theirs->term() || ours->leader_process() == 0 ||
+      ours->leader_process() != theirs->leader_process())
+    return false;
+  const absl::Time began = absl::FromUnixMicros(std::max(ours->began_at(), theirs->began_at()));
+  return FirstElectionAfter(member.ancestry(), began) > FirstElectionAfter(other.ancestry(), began);
 }
 
 }  // namespace
@@ -84,7 +99,8 @@ bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& 
 }
 
 bool HasFalseTenure(const joining::Standing& member, const joining::Standing& other) {
-  return HasFoundedAgain(member, other) || HasForgetfulLeader(member, other);
+  if (member.founding_id() != other.founding_id()) return HasFoundedAgain(member, other);
+  return HasForgetfulLeader(member, other) || HasHadResumedLeader(member, other);
 }
 
 bool Compete(const joining::Standing& one, const joining::Standing& other) {

@@ -281,8 +281,29 @@ TEST_F(DecisionTest, ALeaderThatHasForgottenItsOwnEntryOutranksNobody) {
     mark.set_index(6);
     mark.set_digest(side->member_id());
   }
+  younger.mutable_ancestry()->mutable_terms(1)->set_began_at(30);
   EXPECT_TRUE(stops(elder, younger));
   EXPECT_FALSE(stops(younger, elder));
+  // The resumed leader hands over when it stops.
+  joining::Ancestry::Term next = TermOf({raft::Term(3), raft::Index(12)}, 12);
+  next.set_began_at(40);
+  ExtendAncestry(next, elder.mutable_ancestry());
+  elder.set_last_term(3);
+  elder.set_last_index(12);
+  EXPECT_TRUE(stops(elder, younger));
+  EXPECT_FALSE(stops(younger, elder));
+}
+
+TEST_F(DecisionTest, AMemberThatHasYieldedFollowsOnlyAMajorityOfItsSide) {
+  survey_.answers.reserve(3);
+  now_.own.set_has_yielded(true);
+  now_.own.set_is_set_back(true);
+  joining::Standing& leader = Answers(2);
+  leader.set_leads(true);
+  leader.set_has_leader(true);
+  EXPECT_EQ(Next(), kWait);
+  for (const uint64_t id : {3, 4}) Answers(id).set_has_leader(true);
+  EXPECT_EQ(Next(), kRun);
 }
 
 TEST_F(DecisionTest, AMemberWaitsForTheCallOfALeaderThatItHasRefused) {
