@@ -22,6 +22,7 @@
 #include "server/member/config.h"
 #include "server/member/joining/join_file.h"
 #include "server/member/repair/damage_note.h"
+#include "server/member/start/volume_note.h"
 #include "storage/data_dir.h"
 #include "storage/encryption/keyring.h"
 #include "storage/log/raft_log.h"
@@ -44,6 +45,7 @@ struct StartDamage {
 // Members are in an order that allows their destruction.
 struct Bootstrapped {
   std::unique_ptr<storage::VolumePin> volume_pin;
+  std::optional<VolumeNote> volume_note;  // It is as of the start.
   std::unique_ptr<storage::KeyScope> key_scope;
   std::unique_ptr<storage::DataDir> data_dir;
   std::shared_ptr<JoinFile> join_file;

@@ -611,7 +611,8 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
         record.set_has_archive_dir(!config_.archive_dir.empty());
       })
       .IgnoreError();
-  if (!config_.drill) NoteVolumes(config_, member_->identity, *member_->store, join_file_->record());
+  if (!config_.drill)
+    member_->volume_note = NoteVolumes(config_, member_->identity, *member_->store, join_file_->record());
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
 }

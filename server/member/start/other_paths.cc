@@ -1,6 +1,5 @@
 #include "server/member/start/other_paths.h"
 
-#include <sys/stat.h>
 #include <algorithm>
 #include <filesystem>
 #include <functional>
@@ -9,7 +8,6 @@
 #include <vector>
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/time/time.h"
 #include "base/small_file.h"
 #include "server/member/start/cache_folder.h"
 #include "server/member/start/mount_table.h"
@@ -73,15 +71,6 @@ bool GoesOnFrom(const VolumeNote& note, uint64_t directory_id) {
   return note.directory_id == directory_id || (note.predecessor_id == directory_id && note.restored_revision != 0);
 }
 
-// Returns true if the directory has been restored, and has never been started, but `note` has started since.
-bool HasOutlivedRestore(const VolumeNote& note, const Config& config) {
-  const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);
-  struct stat file{};
-  return identity.has_value() && identity->starts == 0 &&
-         ::stat(absl::StrCat(config.data_dir, "/", storage::kIdentityName).c_str(), &file) == 0 &&
-         absl::FromUnixMicros(note.started_at) > absl::TimeFromTimespec(file.st_mtim);
-}
-
 }  // namespace
 
 void NotePath(const Config& config, uint64_t directory_id) {
@@ -141,8 +130,8 @@ std::string FindPassedOverPath(const Config& config, uint64_t directory_id) {
     if (!note.has_served) continue;
     // What has run before this path was passed over at an earlier start.
     if (note.real_dir == RealDir(config.data_dir)) break;
-    const bool is_related =
-        directory_id == 0 || note.predecessor_id == directory_id || HasOutlivedRestore(note, config);
+    const bool is_related = directory_id == 0 || note.predecessor_id == directory_id ||
+                            IsRestoreFromBefore(absl::FromUnixMicros(note.started_at), config);
     if (is_related && note.has_writes && IsStillElsewhere(note, config)) return note.real_dir;
   }
   return "";

@@ -1,5 +1,6 @@
 #include "server/member/start/volume_note.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 #include <algorithm>
 #include <filesystem>
@@ -90,6 +91,20 @@ bool IsWipedHere(uint64_t directory_id, const std::vector<VolumeNote>& notes) {
   return is_wiped;
 }
 
+// Returns false if the member has applied nothing since the note.
+bool Advance(const storage::StateStore& store, const joining::Ancestry& ancestry, VolumeNote* note) {
+  if (note->applied_index == store.applied().index) return false;
+  note->has_served = true;
+  note->was_emptied = false;
+  DescribeProgress(store, ancestry, note);
+  return true;
+}
+
+std::optional<absl::Time> WriteTimeOf(const std::string& path) {
+  struct stat file{};
+  return ::stat(path.c_str(), &file) == 0 ? std::optional(absl::TimeFromTimespec(file.st_mtim)) : std::nullopt;
+}
+
 uint32_t ConsentOf(const Config& config) {
   return config.form_empty || !config.restore_from.empty() ? Crc32c(config.restore_from) | 1 : 0;
 }
@@ -113,7 +128,7 @@ WrongVolume ChoiceOfCluster(const Config& config, const VolumeNote& note) {
   return {absl::StrCat(
       config.data_dir,
       " is on another volume now, which holds another cluster than that of the last run. Either choice loses any "
-      "writes of the other cluster: unmount it to keep that of the last run, or remove ",
+      "writes of the other cluster: unmount it or mount the former one to keep that of the last run, or remove ",
       note.path,
       " to keep this one, as after a late mount. Choose the same for all members, once all have their volumes")};
 }
@@ -180,8 +195,8 @@ void WarnOfSpentConsent(const Config& config) {
                 {{"note", ReadVolumeNote(config).value_or(VolumeNote()).path}});
 }
 
-void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
-                 const joining::Record& record) {
+std::optional<VolumeNote> NoteVolumes(const Config& config, const storage::MemberIdentity& identity,
+                                      const storage::StateStore& store, const joining::Record& record) {
   VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts};
   note.was_forced = config.force_new_cluster;
   note.started_at = record.started_at();
@@ -205,26 +220,31 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   DescribeProgress(store, record.ancestry(), &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);
-    if (!place.has_value()) return;
+    if (!place.has_value()) return std::nullopt;
     note.places[i] = *place;
   }
   // A tmpfs brings no data when it is mounted, so there is nothing to wait for.
   if (!note.places[0].is_tmpfs) {
     SaveVolumeNote(config, note);
-    return NotePath(config, identity.directory_id);
+    NotePath(config, identity.directory_id);
+  } else if (former.has_value()) {
+    ::unlink(former->path.c_str());
   }
-  if (former.has_value()) ::unlink(former->path.c_str());
+  return note;
 }
 
 void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
                   const joining::Ancestry& ancestry) {
   std::optional<VolumeNote> note = ReadVolumeNote(config);
-  if (!note.has_value() || note->directory_id != identity.directory_id || note->applied_index == store.applied().index)
-    return;
-  note->has_served = true;
-  note->was_emptied = false;
-  DescribeProgress(store, ancestry, &*note);
-  WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
+  if (note.has_value() && note->directory_id == identity.directory_id && Advance(store, ancestry, &*note))
+    WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
+}
+
+void NoteCoveredRun(const Config& config, VolumeNote note, const storage::StateStore& store,
+                    const joining::Ancestry& ancestry) {
+  Advance(store, ancestry, &note);
+  SaveVolumeNote(config, note);
+  NotePath(config, note.directory_id);
 }
 
 void NoteExchange(const Config& config, VolumeNote note) {
@@ -237,6 +257,12 @@ bool NoteForce(const Config& config) {
   if (!note.has_value()) return false;
   note->was_forced = config.force_new_cluster;
   return WriteVolumeNote(config, *note).ok();
+}
+
+bool IsRestoreFromBefore(absl::Time time, const Config& config) {
+  const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);
+  return identity.has_value() && identity->starts == 0 &&
+         WriteTimeOf(absl::StrCat(config.data_dir, "/", storage::kIdentityName)).value_or(time) < time;
 }
 
 bool IsFellowsDirectory(const Config& config, const VolumeNote& note, const FoundOnVolumes& found) {
@@ -252,8 +278,12 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
     return WrongVolume{absl::StrCat(MisnamedText(config.name, found.name),
                                     ". To let the members exchange their directories, remove ", note.path)};
   }
-  // A fresh restore has never been started, and is the operator's will.
-  const bool is_foreign = !is_same && found.starts > 0;
+  // A fresh restore has never been started. It is the operator's will, unless it was there before the last start, or
+  // before a mount has put it in the running member's place.
+  absl::Time outdated_at = absl::FromUnixMicros(note.started_at);
+  if (found.has_run || note.was_exchanged) outdated_at = WriteTimeOf(note.path).value_or(outdated_at);
+  const bool is_foreign =
+      !is_same && (found.starts > 0 || (note.has_served && IsRestoreFromBefore(outdated_at, config)));
   const bool is_other_cluster = is_foreign && found.founding_id != note.founding_id;
   const std::array<bool, 3> is_absent = {found.own.directory_id() == 0 || is_foreign,
                                          is_same && found.own.log() == Standing::MISSING,
@@ -267,6 +297,8 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
     if (!now.has_value()) continue;
     const VolumePlace& noted = note.places[i];
     if (LacksMount(noted, *now)) {
+      if (is_other_cluster && now->mounts > 0 && now->point_size >= noted.point_size)
+        return ChoiceOfCluster(config, note);
       return WrongVolume{absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it",
                                       is_other_cluster ? " in the place of the other cluster that is there now" : "",
                                       or_else)};
@@ -285,7 +317,10 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
     if (!is_absent[i] || now->mounts == 0 || !(is_foreign ? is_exchanged : has_moved)) continue;
     if (is_other_cluster) return ChoiceOfCluster(config, note);
     return WrongVolume{
-        absl::StrCat(part, " is on another volume now, which lacks this member's latest files; unmount it", or_else),
+        absl::StrCat(
+            part,
+            " is on another volume now, which lacks this member's latest files; unmount it or mount the right one",
+            or_else),
         is_replaceable};
   }
   return std::nullopt;

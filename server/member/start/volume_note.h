@@ -12,6 +12,7 @@
 #include <set>
 #include <string>
 #include <vector>
+#include "absl/time/time.h"
 #include "proto/joining.pb.h"
 #include "server/member/config.h"
 #include "server/member/start/mount_table.h"
@@ -59,10 +60,14 @@ std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path);
 // Returns the notes of all members that share this one's folder.
 std::vector<VolumeNote> ReadAllVolumeNotes();
 // These two write the note at a member's start, and keep it up to date. A failure stops nothing.
-void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
-                 const joining::Record& record);
+std::optional<VolumeNote> NoteVolumes(const Config& config, const storage::MemberIdentity& identity,
+                                      const storage::StateStore& store, const joining::Record& record);
 void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
                   const joining::Ancestry& ancestry);
+// Writes the `note` of the start again, once other files have taken the place of the running member's. The mount may
+// have covered the note too, and a tmpfs has had none.
+void NoteCoveredRun(const Config& config, VolumeNote note, const storage::StateStore& store,
+                    const joining::Ancestry& ancestry);
 // Sets `was_exchanged`, so that a restart does not pass for the operator's consent.
 void NoteExchange(const Config& config, VolumeNote note);
 // Sets `was_forced` from the flags. Returns false if there is no note, or it cannot be written.
@@ -95,6 +100,8 @@ struct WrongVolume {
   bool is_replaceable = false;  // A volume with older files has taken the place of the log or the state alone.
 };
 
+// Returns true if the directory was restored before `time`, and has never been started.
+bool IsRestoreFromBefore(absl::Time time, const Config& config);
 // Returns true if the directory is that of another member of the note's cluster. It would take this member's note.
 bool IsFellowsDirectory(const Config& config, const VolumeNote& note, const FoundOnVolumes& found);
 // Finds a volume that is not that of the note, and lacks something that the member had.

@@ -4,8 +4,10 @@ import os
 import re
 import shutil
 
+from backups import restore_flags
 from harness import (
     AUTHORITY,
+    KEELCTL,
     LOOPBACK,
     UNSHARE,
     Case,
@@ -14,10 +16,15 @@ from harness import (
     certify,
     eventually,
     introduce,
+    must,
     run,
     serving,
     write,
 )
+
+
+def among_mounts_of(server):
+    return "nsenter", f"--target={server.process.pid}", "--user", "--mount", "--preserve-credentials", "--wd"
 
 
 class Mounts(Case):
@@ -25,6 +32,13 @@ class Mounts(Case):
         super().setUp()
         if (tried := run(*UNSHARE, "true")).returncode != 0:
             self.skipTest("Skipped: no mount namespaces here: " + tried.text)
+
+    def inside(self, server, *command):
+        """Runs the command among the member's mounts."""
+        must(*among_mounts_of(server), *command)
+
+    def await_reason(self, server, pattern):
+        return eventually(lambda: re.search("the member is waiting.*" + pattern, server.log()[server.log_start :]))
 
     def test_a_file_system_without_a_size(self):
         server = Server(self)
@@ -40,8 +54,7 @@ class Mounts(Case):
         write("fstab", f"none {os.getcwd()}/mount\\040point none nofail\nnone {os.getcwd()}/mount none nofail\n")
         server.launch(*after_mounting("--bind fstab /etc/fstab"))
         eventually(lambda: "mount point/, which is not mounted" in server.log())
-        enter = "nsenter", f"--target={server.process.pid}", "--user", "--mount", "--preserve-credentials", "--wd"
-        self.assertEqual(run(*enter, "mount", "--bind", "volume", "mount point").returncode, 0)
+        self.inside(server, "mount", "--bind", "volume", "mount point")
         eventually(lambda: server.ctl("put", "a", "1").returncode == 0)
         self.assertEqual(["MEMBER" in os.listdir(name) for name in ("volume", "mount point")], [True, False])
 
@@ -123,16 +136,53 @@ class Mounts(Case):
         os.rename(server.name, "volume")
         self.assertTrue(server.start(*UNSHARE))
         server.do("user", "add", "someone:password")  # This write does not move the revision.
-        enter = "nsenter", f"--target={server.process.pid}", "--user", "--mount", "--preserve-credentials", "--wd"
-        self.assertEqual(run(*enter, "mount", "--bind", "volume", server.name).returncode, 0)
+        self.inside(server, "mount", "--bind", "volume", server.name)
         note = eventually(lambda: re.search(r"Either choice loses any writes.* or remove (\S+) to keep this one", server.log()))[1]
         eventually(lambda: "loses nothing unless that log says so" in server.ctl("--command-timeout=1s", "doctor").text)
-        eventually(lambda: run(*enter, "umount", server.name).returncode == 0)
+        eventually(lambda: run(*among_mounts_of(server), "umount", server.name).returncode == 0)
         eventually(lambda: server.ctl("user", "list").text == "someone\n")
-        self.assertEqual(run(*enter, "mount", "--bind", "volume", server.name).returncode, 0)
+        self.inside(server, "mount", "--bind", "volume", server.name)
         eventually(lambda: len(re.findall("the member is waiting.*Either choice", server.log())) > 1)
         os.remove(note)
         eventually(lambda: server.ctl("get", "real").text == "real\n1\n")
+
+    def test_a_restore_that_a_mount_brings_to_light_replaces_no_later_writes(self):
+        server = self.started()
+        server.do("snapshot", "save", "backup")
+        server.stop()
+        os.rename(server.name, "volume")
+        must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(server))
+        mounted = after_mounting(f"--bind volume {server.name}")
+        self.assertTrue(server.start(*mounted), server.log())
+        server.do("put", "later", "1")
+        server.stop()
+        server.launch(*UNSHARE)
+        self.await_reason(server, "which is not mounted")
+        self.inside(server, "mount", "--bind", "volume", server.name)
+        eventually(lambda: server.ctl("get", "later").text == "later\n1\n")
+
+        server.set("--data-dir=rehearsal")
+        must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(server))
+        self.inside(server, "mount", "--bind", "rehearsal", server.name)
+        self.await_reason(server, "Either choice")
+
+    def test_a_late_volume_gets_the_choice_although_no_note_is_left(self):
+        for name, first in ("with notes", "--bind early place"), ("tmpfs", "-t tmpfs none place"):
+            with self.subTest(name):
+                for folder in "place", "early", "volume":
+                    shutil.rmtree(folder, ignore_errors=True)
+                    os.mkdir(folder)
+                server = Server(self, "--data-dir=place/data")
+                env = {"CACHE_DIRECTORY": os.path.abspath("place/notes")}
+                for mount in "--bind volume place", first:
+                    self.assertTrue(server.start(*after_mounting(mount), env=env), server.log())
+                    server.do("put", "a", mount.split()[-2])
+                    if mount != first:
+                        server.stop()
+                self.inside(server, "mount", "--bind", "volume", "place")
+                self.inside(server, "rm", self.await_reason(server, r"Either choice.* or remove (\S+) to keep")[1])
+                eventually(lambda server=server: server.ctl("get", "a").text == "a\nvolume\n")
+                server.stop()
 
     def test_a_waiting_member_leaves_the_files_of_a_late_volume_alone(self):
         a, b = members = introduce([Server(self) for _ in range(2)])
@@ -150,8 +200,7 @@ class Mounts(Case):
         os.rename("older", a.name)
         a.launch(*UNSHARE)
         eventually(lambda: "the member is waiting" in a.log()[a.log_start :])
-        enter = "nsenter", f"--target={a.process.pid}", "--user", "--mount", "--preserve-credentials", "--wd"
-        self.assertEqual(run(*enter, "mount", "--bind", "volume", a.name).returncode, 0)
+        self.inside(a, "mount", "--bind", "volume", a.name)
         eventually(lambda: re.search('"msg":"recovered"|cannot open', a.log()[a.log_start :]))
         self.assertNotIn("cannot open", a.log()[a.log_start :])
         self.assertTrue(b.start(), b.log())
