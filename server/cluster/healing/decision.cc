@@ -226,8 +226,9 @@ class StartRules {
   // partition. It may take over from one that is newer and has fewer entries, such as old machines that have booted
   // first.
   Decision AsYielded(Decision decision, const Standing& winner) const {
-    const bool is_elder = HasFalseTenure(own_, winner) || TenureOf(Fellows(winner, survey_)).since <
-                                                              std::max(own_.serves_since(), now_.record.started_at());
+    const bool is_elder =
+        HasFalseTenure(own_, winner) || ElderRival(own_, survey_) == &winner ||
+        TenureOf(Fellows(winner, survey_)).since < std::max(own_.serves_since(), now_.record.started_at());
     decision.yields =
         CouldHaveGoneOn() && (IsAlive(winner) || HasWaited()) && (is_elder || winner.last_index() >= own_.last_index());
     if (decision.yields) decision.witness = winner.name();

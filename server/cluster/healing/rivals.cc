@@ -22,8 +22,25 @@ bool IsListedWhereItRuns(const joining::Standing& lister, const joining::Standin
 }
 
 bool ClaimsMemberOf(const joining::Standing& lister, const Fellows& side) {
-  return absl::c_any_of(side.all(),
-                        [&lister](const auto* member) { return !member->waits() && Claims(lister, *member); });
+  // The first member of a side to stop may be the only one that the rival lists.
+  return absl::c_any_of(side.all(), [&lister](const auto* member) {
+    return (!member->waits() || member->has_yielded()) && Claims(lister, *member);
+  });
+}
+
+// Members that `rival` has removed were once on its side. If they remember a longer tenure than their last election,
+// they may have been resumed from snapshots of their memory.
+int64_t ServesSince(const Fellows& side, const joining::Standing& rival) {
+  const auto is_removed = [&rival](const joining::Standing* member) {
+    return member->founding_id() == rival.founding_id() && member->membership_index() < rival.membership_index() &&
+           std::ranges::count(rival.members(), member->member_id(), &joining::Standing::Member::id) == 0;
+  };
+  int64_t since = TenureOf(side).since;
+  if (!absl::c_all_of(side.all(), is_removed)) return since;
+  for (const joining::Standing* const member : side.all()) {
+    for (const joining::Ancestry::Term& term : member->ancestry().terms()) since = std::max(since, term.began_at());
+  }
+  return since;
 }
 
 // The other side may have removed that member before its recovery, without its knowledge. Without --join only the
@@ -131,7 +148,7 @@ const joining::Standing* ElderRival(const joining::Standing& own, const Survey& 
     if (HasFalseTenure(other, own)) continue;
     if (HasFalseTenure(own, other)) return &other;
     // Both sides compare the same numbers, so wrong clocks can change which side yields, but cannot make both yield.
-    if (TenureOf(theirs).since < TenureOf(ours).since) return &other;
+    if (ServesSince(theirs, own) < ServesSince(ours, other)) return &other;
   }
   return nullptr;
 }

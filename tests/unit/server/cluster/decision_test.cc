@@ -294,6 +294,40 @@ TEST_F(DecisionTest, ALeaderThatHasForgottenItsOwnEntryOutranksNobody) {
   EXPECT_FALSE(stops(younger, elder));
 }
 
+TEST_F(DecisionTest, RemovedMembersHaveServedOnlySinceTheirLastElection) {
+  const auto leader = [](uint64_t id, int64_t since, uint64_t first_index) {
+    joining::Standing standing = Sound(id);
+    standing.set_leads(true);
+    standing.set_has_leader(true);
+    standing.set_serves_since(since);
+    *standing.mutable_ancestry() =
+        AncestryOfLog({{{raft::Index(2), raft::Term(2)}, {raft::Index(first_index), raft::Term(3)}}}, raft::Index(10));
+    return standing;
+  };
+  joining::Standing removed = leader(1, 10, 8);
+  joining::Standing current = leader(2, 20, 6);
+  current.set_membership_index(7);
+  current.mutable_members()->DeleteSubrange(0, 1);
+  const auto stops = [this](const joining::Standing& own, const Survey& survey) {
+    return Decide({.own = own, .rivalled = kPatienceTimeouts}, survey).yields;
+  };
+  for (const int64_t elected_at : {30, 15}) {
+    removed.mutable_ancestry()->mutable_terms(1)->set_began_at(elected_at);
+    EXPECT_EQ(stops(removed, {.answers = {current}}), elected_at == 30);
+    EXPECT_EQ(stops(current, {.answers = {removed}}), elected_at == 15);
+  }
+  // The rest of a side stops too, although the rival lists only the member that has stopped first.
+  joining::Standing newcomer = current;
+  newcomer.set_member_id(6);
+  newcomer.set_directory_id(6);
+  newcomer.set_peer_urls(0, "6");
+  current.set_waits(true);
+  current.clear_leads();
+  current.clear_has_leader();
+  current.set_has_yielded(true);
+  EXPECT_TRUE(stops(newcomer, {.answers = {removed, current}}));
+}
+
 TEST_F(DecisionTest, AMemberThatHasYieldedFollowsOnlyAMajorityOfItsSide) {
   survey_.answers.reserve(3);
   now_.own.set_has_yielded(true);
