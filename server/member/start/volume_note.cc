@@ -278,12 +278,10 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
     return WrongVolume{absl::StrCat(MisnamedText(config.name, found.name),
                                     ". To let the members exchange their directories, remove ", note.path)};
   }
-  // A fresh restore has never been started. It is the operator's will, unless it was there before the last start, or
-  // before a mount has put it in the running member's place.
-  absl::Time outdated_at = absl::FromUnixMicros(note.started_at);
-  if (found.has_run || note.was_exchanged) outdated_at = WriteTimeOf(note.path).value_or(outdated_at);
-  const bool is_foreign =
-      !is_same && (found.starts > 0 || (note.has_served && IsRestoreFromBefore(outdated_at, config)));
+  // A fresh restore has never been started. It is the operator's will, unless the member has gone on since it was made.
+  const bool is_stale =
+      note.has_served && IsRestoreFromBefore(WriteTimeOf(note.path).value_or(absl::InfinitePast()), config);
+  const bool is_foreign = !is_same && (found.starts > 0 || is_stale);
   const bool is_other_cluster = is_foreign && found.founding_id != note.founding_id;
   const std::array<bool, 3> is_absent = {found.own.directory_id() == 0 || is_foreign,
                                          is_same && found.own.log() == Standing::MISSING,

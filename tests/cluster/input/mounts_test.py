@@ -151,9 +151,9 @@ class Mounts(Case):
         server.do("snapshot", "save", "backup")
         server.stop()
         os.rename(server.name, "volume")
-        must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(server))
-        mounted = after_mounting(f"--bind volume {server.name}")
-        self.assertTrue(server.start(*mounted), server.log())
+        os.mkdir(server.name)
+        self.assertTrue(server.start(*after_mounting(f"--bind volume {server.name}")), server.log())
+        must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(server))  # It lies below the member's mount.
         server.do("put", "later", "1")
         server.stop()
         server.launch(*UNSHARE)
