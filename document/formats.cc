@@ -27,6 +27,7 @@ constexpr char kUri[] = R"(^(?!.*%(?![\dA-Fa-f]{2}))[A-Za-z][A-Za-z\d+.-]*:)"
                         R"((//([\w.~!$&'()*+,;=%:-]*@)?(\[[\w:.]+\]|[\w.~!$&'()*+,;=%-]*)(:\d*)?(?=[/?#]|$)|(?!//)))"
                         R"([\w.~!$&'()*+,;=%:@/?-]*(#[\w.~!$&'()*+,;=%:@/?-]*)?$)";
 
+// NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): a pattern has matched the digits.
 int NumberAt(const std::string& text, size_t offset) { return std::atoi(text.c_str() + offset); }
 
 bool IsDate(const std::string& text) {

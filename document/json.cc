@@ -118,6 +118,7 @@ Decimal DecimalOf(const Json& number) {
       decimal.digits = decimal.digits * 10 + static_cast<uint64_t>(*c - '0');
       --decimal.exponent;
     }
+    // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): the standard library has printed the digits.
     decimal.exponent += 1 + std::atoi(c + 1);
   } else {
     decimal.digits = static_cast<uint64_t>(std::fabs(NumberOf(number)));

@@ -44,7 +44,7 @@ absl::Status CommitUnlessChanged(const Commit& commit, const Txn& txn) {
 
 // Returns the keys as they were before the drain. The catalog record comes first.
 absl::StatusOr<std::vector<Pair>> DrainedPairs(const Pair& record, const Instance& instance) {
-  const absl::Status foreign =
+  absl::Status foreign =
       absl::FailedPreconditionError("a drain did not write this record; restart the instance, or delete the record");
   const nlohmann::json json = ParseJsonRecord(record.value);
   const nlohmann::json& drained = MemberOf(json, "drained");
@@ -130,7 +130,7 @@ absl::StatusOr<std::string> Resume(const Commit& commit, const Pair& record, con
     KEEL_ASSIGN_OR_RETURN(const Pair left_over, ReadOwnKey(commit, instance, pair.key, pair.lease));
     txn.conditions.push_back(Condition::ModifiedAt(pair.key, left_over.mod_revision));
   }
-  const absl::Status resumed = CommitUnlessChanged(commit, txn);
+  absl::Status resumed = CommitUnlessChanged(commit, txn);
   if (resumed.ok()) return "Resumed.";
   if (!absl::IsNotFound(resumed)) return resumed;
   KEEL_RETURN_IF_ERROR(CommitUnlessChanged(commit, {{unchanged}, {Op::Delete(record.key)}}));

@@ -147,7 +147,7 @@ absl::StatusOr<Files> ReadPreviousConfig(const Commit& commit, const StoredConfi
         absl::StrCat("no earlier release of ", stored.prefix, " is recorded; name a revision with --to-revision"));
   }
   const records::Pair& record = *stored.previous;
-  const absl::Status malformed =
+  absl::Status malformed =
       absl::DataLossError(absl::StrCat(record.key, " is malformed; name a revision with --to-revision"));
   const size_t line_end = record.value.find('\n');
   int64_t revision = 0;

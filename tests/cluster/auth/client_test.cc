@@ -100,7 +100,7 @@ TEST_F(AuthTest, B101_B110_StaleAndExpiredJwtsAreRenewed) {
   EnableAuth();
   const auto ann = ClientOf("ann");
   for (int i = 0; i < 5; ++i) {
-    auto change = std::async([&] { Admin("RoleAdd", absl::StrCat("name:'r", i, "'")); });
+    [[maybe_unused]] auto change = std::async([&] { Admin("RoleAdd", absl::StrCat("name:'r", i, "'")); });
     for (int put = 0; put < 5; ++put) EXPECT_EQ(ann->kv().Put("a/1", "v").status(), absl::OkStatus());
   }
   EXPECT_EQ(Try(ann_, "Range", "key:'a/1'"), "3 etcdserver: revision of auth store is old");

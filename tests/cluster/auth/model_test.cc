@@ -249,7 +249,7 @@ Tally RunEpisodes(const std::vector<Episode::Options>& servers) {
   Tally tally;
   for (uint64_t seed = TestSeed(); !::testing::Test::HasFailure() && (tally["episodes"] == 0 || absl::Now() < end);
        ++seed) {
-    std::cout << "seed " << seed << std::endl;
+    std::cout << "seed " << seed << '\n' << std::flush;
     const bool whole = std::ranges::all_of(servers, [&](const Episode::Options& options) {
       SCOPED_TRACE(options.server);
       return Episode(options, seed, &tally).Run();

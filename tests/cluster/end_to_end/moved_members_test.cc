@@ -37,6 +37,7 @@ class MovedMembersTest : public ClusterTest {
   // Returns the member's bootstrap flags, using the addresses in `at_`.
   std::vector<std::string> FlagsNow(int member) {
     std::vector<std::string> all;
+    all.reserve(at_.size());
     for (const auto& [i, url] : at_) all.push_back(absl::StrCat(cluster_->name(i), "=", url));
     return {"--listen-peer-urls=" + at_[member], "--initial-advertise-peer-urls=" + at_[member],
             "--initial-cluster=" + absl::StrJoin(all, ",")};

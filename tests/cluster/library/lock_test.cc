@@ -42,9 +42,9 @@ TEST_F(LibraryTest, ReadersAndWritersAreListed) {
   RwMutex a(*client, *session, "l", {.note = "a"}), b(*client, *session, "l", {.anonymous = true});
   RwMutex c(*client, *session, "l", {.note = "c"}), d(*client, *session, "l", {.note = "d"});
   ASSERT_TRUE(a.LockShared().ok() && b.LockShared().ok());
-  const auto writer = std::async(std::launch::async, [&] { return c.Lock(); });
+  [[maybe_unused]] const auto writer = std::async(std::launch::async, [&] { return c.Lock(); });
   AwaitEntries(3);
-  const auto reader = std::async(std::launch::async, [&] { return d.LockShared(); });
+  [[maybe_unused]] const auto reader = std::async(std::launch::async, [&] { return d.LockShared(); });
   AwaitEntries(4);
   EXPECT_EQ(Notes(Entries()), "+a+?-c-d");
   session->Orphan();

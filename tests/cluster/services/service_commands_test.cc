@@ -5,6 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
 #include "certificate/authority.h"
 #include "keel/service_registry.h"
 #include "tests/cluster/services/keelctl_fixture.h"
@@ -21,6 +22,7 @@ using ::testing::IsEmpty;
 class SilentPort {
  public:
   SilentPort() : fd_(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
+    KEEL_CHECK(fd_ >= 0);
     sockaddr_in address = {};
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);

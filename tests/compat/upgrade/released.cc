@@ -41,7 +41,7 @@ std::vector<std::string> VersionsOrNone() {
 }
 
 absl::StatusOr<std::string> UnpackKeeld(const std::string& version, const std::string& dir) {
-  const std::string program = absl::StrCat(dir, "/keeld-", version);
+  std::string program = absl::StrCat(dir, "/keeld-", version);
   KEEL_ASSIGN_OR_RETURN(const tools::CommandResult unpacked,
                         tools::RunCommand({.argv = {"zstd", "-d", "-q", "-o", program,
                                                     absl::StrCat(ReleasedDir(), "/", version, "/keeld.zst")}}));

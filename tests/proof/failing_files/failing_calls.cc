@@ -13,7 +13,8 @@ std::atomic<int> planned_error = 0;
 std::atomic<const char*> failed_function = nullptr;
 
 bool Fails(const char* function) {
-  if (calls_left <= 0 || --calls_left != 0) return false;
+  if (calls_left <= 0) return false;
+  if (--calls_left != 0) return false;
   failed_function = function;
   errno = planned_error;
   return true;

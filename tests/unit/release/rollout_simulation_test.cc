@@ -153,7 +153,8 @@ class RolloutWorld {
     for (const records::Pair& kv : store_.Find(records::StagedKey("/c/a"), false))
       fleet.selector = records::DecodeStagedChange(kv.value).value_or(records::StagedChange()).selector;
     for (SimulatedInstance& each : instances_) {
-      if (each.dead_for >= 0 && ++each.dead_for == kReportTicks) RemoveReport(&each);
+      if (each.dead_for >= 0) ++each.dead_for;
+      if (each.dead_for == kReportTicks) RemoveReport(&each);
       if (each.dead_for >= 0 || each.hangs) continue;
       Live(fleet.DueAt({each.report}), &each);
       Report(&each);

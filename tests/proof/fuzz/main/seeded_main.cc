@@ -64,7 +64,7 @@ bool RunOne(const Target& target, const std::string& input, CurrentInput* curren
 void RunRegressions(const Target& target, CurrentInput* current) {
   for (const auto& file : std::filesystem::directory_iterator(SourcePath("tests/proof/fuzz/regressions"))) {
     if (!file.path().filename().string().starts_with(absl::StrCat(ToAbsl(target.name), "."))) continue;
-    std::cout << "regression " << file.path().filename().string() << std::endl;
+    std::cout << "regression " << file.path().filename().string() << '\n' << std::flush;
     RunOne(target, ReadInput(file.path()), current);
   }
 }
@@ -91,7 +91,7 @@ void RunMutations(const Target& target, uint64_t seed, uint64_t count, CurrentIn
       pool[seeds + random.Below(pool.size() - seeds)] = std::move(input);
     }
   }
-  std::cout << count << " mutations of " << seeds << " seeds, " << accepted << " accepted" << std::endl;
+  std::cout << count << " mutations of " << seeds << " seeds, " << accepted << " accepted" << '\n' << std::flush;
   KEEL_CHECK_GE(accepted, count / 100) << "too few mutations get past the parser's first checks";
   KEEL_CHECK_GE(count - accepted, count / 100) << "the parser refuses too few mutations";
 }
@@ -101,13 +101,13 @@ int Main(int argc, char** argv) {
   if (argc > 2) {
     for (int i = 2; i < argc; ++i) {
       const bool accepted = target.run(ReadInput(argv[i]));
-      std::cout << argv[i] << (accepted ? ": accepted" : ": refused") << std::endl;
+      std::cout << argv[i] << (accepted ? ": accepted" : ": refused") << '\n' << std::flush;
     }
     return 0;
   }
   const uint64_t seed = TestSeed();
   const uint64_t mutations = NumberFromEnvironment("KEEL_FUZZ_MUTATIONS", kDefaultMutations);
-  std::cout << "KEEL_SEED=" << seed << std::endl;
+  std::cout << "KEEL_SEED=" << seed << '\n' << std::flush;
 
   void* const shared = mmap(nullptr, sizeof(CurrentInput), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   KEEL_CHECK(shared != MAP_FAILED);

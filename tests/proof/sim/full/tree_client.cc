@@ -120,6 +120,7 @@ void TreeClient::OnGreeting(std::string_view frame) {
   resumed_.Reached(session_ == before);
   is_greeted_ = true;
   std::vector<std::string> watched;
+  watched.reserve(watches_.size());
   for (const auto& watch : watches_) watched.push_back(watch.first);
   Ask(Op::kSetWatches, "", zk::Encode(seen_zxid_, watched, 0, 0));
   if (session_ == before && truth_.nodes.contains(own_path_)) return;
@@ -136,7 +137,7 @@ void TreeClient::OnFrame(std::string_view frame) {
   in.Read(xid, zxid, error);
   if (xid == -1) {
     std::string path;
-    zk::EventType type = {};
+    zk::EventType type = {};  // NOLINT(bugprone-invalid-enum-default-initialization): Read() sets it.
     in.Read(type, unused, path);
     never_back_.Require(type != zk::EventType::kDeleted, [&] { return "the member does not know " + path + " yet"; });
     restored_watch_fired_.Reached(zxid == -1);

@@ -1,4 +1,5 @@
 #include "server/transport/rpc/client_connection.h"
+#include "base/check.h"
 
 #include <arpa/inet.h>
 #include <grpcpp/security/server_credentials.h>
@@ -114,6 +115,7 @@ class ClientConnectionTest : public ::testing::Test {
   // Listens and accepts, but never sends anything.
   static int ListenSilently(const Url& url) {
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    KEEL_CHECK(fd >= 0);
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
