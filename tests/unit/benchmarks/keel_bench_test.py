@@ -4,6 +4,7 @@ Usage: keel_bench_test.py KEELD KEEL_BENCH KEEL_MEASURE
 """
 
 import base64
+import ctypes
 import json
 import os
 import resource
@@ -88,7 +89,7 @@ class ProcessesTest(unittest.TestCase):
         while len(pids) < 3:
             self.enterContext(server.accept()[0])
             pids = children_of(parent.pid)
-        children = [os.pidfd_open(pid) for pid in pids]
+        children = [LIBC.pidfd_open(pid, 0) for pid in pids]
         for child in children:
             self.addCleanup(os.close, child)
         return parent, children
@@ -123,7 +124,7 @@ class ProcessesTest(unittest.TestCase):
 
     def test_the_death_of_any_child_ends_the_load(self):
         parent, children = self.start_waiting_load()
-        signal.pidfd_send_signal(children[-1], signal.SIGKILL)
+        self.assertEqual(LIBC.pidfd_send_signal(children[-1], signal.SIGKILL, None, 0), 0)
         self.assertIn("a load process has died", parent.communicate(timeout=30)[1])
         self.assertEqual(parent.returncode, 1)
         self.assert_all_exit(children)
@@ -142,6 +143,7 @@ class ProcessesTest(unittest.TestCase):
                 code, _, err = self.run_load(endpoint, **change)
                 self.assertEqual(code, 2)
                 self.assertIn(why, err)
+LIBC = ctypes.CDLL(None)  # Portable builds of Python lack the functions for a pidfd.
 
 
 def children_of(pid):
