@@ -1,5 +1,5 @@
 # A third-party project whose test is the example of docs/application-tests.md, on an installed Keel.
-cmake_minimum_required(VERSION 4.4)
+cmake_minimum_required(VERSION 3.25)
 project(report_test LANGUAGES CXX)
 find_package(keel 0.3 REQUIRED)
 find_package(GTest REQUIRED CONFIG)
