@@ -29,10 +29,11 @@ class StartGate {
   template <typename Done>
   void Await(raft::Node* node, absl::Time deadline, Done done) {
     if (is_open()) return done(absl::OkStatus());
-    node->ReadIndex(deadline, [state = state_, done = std::move(done)](const absl::Status& status, raft::Index) mutable {
-      if (status.ok()) state->store(true, std::memory_order_release);
-      done(std::move(status));
-    });
+    node->ReadIndex(deadline,
+                    [state = state_, done = std::move(done)](const absl::Status& status, raft::Index) mutable {
+                      if (status.ok()) state->store(true, std::memory_order_release);
+                      done(status);
+                    });
   }
 
  private:

@@ -63,8 +63,7 @@ class LockSurvey {
       lock.set_name(name);
       Describe(std::move(found), ages, &lock);
       bytes += lock.SpaceUsedLong();
-      if (!share->Grow(bytes) || places >= kListedPlacesMax || store_.clock().Now() > end)
-        break;
+      if (!share->Grow(bytes) || places >= kListedPlacesMax || store_.clock().Now() > end) break;
     }
     return absl::OkStatus();
   }

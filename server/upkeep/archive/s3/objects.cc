@@ -119,6 +119,7 @@ absl::Status RemoveObject(Session& session, const Address& object) {
   return session.Call(object, {.method = "DELETE"}).status();
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): the JSON library throws only for iterators of different values.
 Upload::~Upload() {
   if (id_.empty()) return;
   session_.Call(object_, {.method = "DELETE", .query = {{"uploadId", id_}}, .patience = absl::Seconds(3)})
