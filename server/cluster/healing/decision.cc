@@ -227,7 +227,7 @@ class StartRules {
   // first.
   Decision AsYielded(Decision decision, const Standing& winner) const {
     const bool is_elder =
-        HasFalseTenure(own_, winner) || ElderRival(own_, survey_) == &winner ||
+        HasFalseTenure(own_, winner) || (own_.serves_since() != 0 && ElderRival(own_, survey_) == &winner) ||
         TenureOf(Fellows(winner, survey_)).since < std::max(own_.serves_since(), now_.record.started_at());
     decision.yields =
         CouldHaveGoneOn() && (IsAlive(winner) || HasWaited()) && (is_elder || winner.last_index() >= own_.last_index());
