@@ -68,6 +68,11 @@ std::vector<std::filesystem::path> ListCacheFiles(const std::string& extension) 
   return paths;
 }
 
+absl::Time ModifiedAt(const std::string& path) {
+  struct stat file{};
+  return ::stat(path.c_str(), &file) == 0 ? absl::TimeFromTimespec(file.st_mtim) : absl::InfinitePast();
+}
+
 absl::Status WriteCacheFile(const std::string& name, const std::string& content) {
   KEEL_ASSIGN_OR_RETURN(const std::string folder, CacheFolder(/*creates=*/true));
   const std::string path = absl::StrCat(folder, "/", name);

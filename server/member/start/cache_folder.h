@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "server/member/config.h"
 
 namespace keel::server {
@@ -22,5 +23,8 @@ std::string CachePathOf(const std::string& name);
 std::vector<std::filesystem::path> ListCacheFiles(const std::string& extension);
 // Replaces the file durably. Only the newest 1,000 files with its extension are kept.
 absl::Status WriteCacheFile(const std::string& name, const std::string& content);
+
+// Returns the infinite past if the file cannot be found.
+absl::Time ModifiedAt(const std::string& path);
 
 }  // namespace keel::server

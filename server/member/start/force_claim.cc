@@ -1,6 +1,5 @@
 #include "server/member/start/force_claim.h"
 
-#include <sys/stat.h>
 #include <unistd.h>
 #include "absl/strings/str_cat.h"
 #include "base/crc32c.h"
@@ -24,11 +23,6 @@ std::string AddressMarkOf(const Config& config) {
                               : urls.empty()          ? "localhost:2380"
                                                       : urls.front().Target();
   return absl::StrCat(absl::Hex(Crc32c(address)), ".failed");
-}
-
-absl::Time ModifiedAt(const std::string& path) {
-  struct stat file{};
-  return ::stat(path.c_str(), &file) == 0 ? absl::TimeFromTimespec(file.st_mtim) : absl::InfinitePast();
 }
 
 // Returns true if a start since the member's last one may have had the flag, and has not got at the directory.

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/small_file.h"
+#include "server/member/returning_member.h"
 #include "server/member/start/cache_folder.h"
 #include "server/member/start/mount_table.h"
 

@@ -1,6 +1,5 @@
 #include "server/member/start/volume_note.h"
 
-#include <sys/stat.h>
 #include <unistd.h>
 #include <algorithm>
 #include <filesystem>
@@ -98,11 +97,6 @@ bool Advance(const storage::StateStore& store, const joining::Ancestry& ancestry
   note->was_emptied = false;
   DescribeProgress(store, ancestry, note);
   return true;
-}
-
-std::optional<absl::Time> WriteTimeOf(const std::string& path) {
-  struct stat file{};
-  return ::stat(path.c_str(), &file) == 0 ? std::optional(absl::TimeFromTimespec(file.st_mtim)) : std::nullopt;
 }
 
 uint32_t ConsentOf(const Config& config) {
@@ -261,8 +255,8 @@ bool NoteForce(const Config& config) {
 
 bool IsRestoreFromBefore(absl::Time time, const Config& config) {
   const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);
-  return identity.has_value() && identity->starts == 0 &&
-         WriteTimeOf(absl::StrCat(config.data_dir, "/", storage::kIdentityName)).value_or(time) < time;
+  const absl::Time made = ModifiedAt(absl::StrCat(config.data_dir, "/", storage::kIdentityName));
+  return identity.has_value() && identity->starts == 0 && made != absl::InfinitePast() && made < time;
 }
 
 bool IsFellowsDirectory(const Config& config, const VolumeNote& note, const FoundOnVolumes& found) {
@@ -279,9 +273,8 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
                                     ". To let the members exchange their directories, remove ", note.path)};
   }
   // A fresh restore has never been started. It is the operator's will, unless the member has gone on since it was made.
-  const bool is_stale =
-      note.has_served && IsRestoreFromBefore(WriteTimeOf(note.path).value_or(absl::InfinitePast()), config);
-  const bool is_foreign = !is_same && (found.starts > 0 || is_stale);
+  const bool is_foreign =
+      !is_same && (found.starts > 0 || (note.has_served && IsRestoreFromBefore(ModifiedAt(note.path), config)));
   const bool is_other_cluster = is_foreign && found.founding_id != note.founding_id;
   const std::array<bool, 3> is_absent = {found.own.directory_id() == 0 || is_foreign,
                                          is_same && found.own.log() == Standing::MISSING,

@@ -26,6 +26,7 @@ from measure import Bench
 from scenarios import all_scenarios
 
 KEELD, KEEL_BENCH, KEEL_MEASURE = sys.argv[1:]
+LIBC = ctypes.CDLL(None)  # Portable builds of Python lack the functions for a pidfd.
 
 
 class KeelBenchTest(unittest.TestCase):
@@ -143,7 +144,6 @@ class ProcessesTest(unittest.TestCase):
                 code, _, err = self.run_load(endpoint, **change)
                 self.assertEqual(code, 2)
                 self.assertIn(why, err)
-LIBC = ctypes.CDLL(None)  # Portable builds of Python lack the functions for a pidfd.
 
 
 def children_of(pid):
