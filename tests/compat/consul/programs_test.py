@@ -25,9 +25,9 @@ def build(client, *command):
     subprocess.run(command, cwd=client, check=True)
 
 
-def install(*packages):
+def install(*packages, python="python3"):
     """Returns the environment in which Python finds the packages."""
-    must("python3", "-m", "pip", "install", "--quiet", "--no-compile", "--target=packages", *packages)
+    must(python, "-m", "pip", "install", "--quiet", "--no-compile", "--target=packages", *packages)
     return {"PYTHONPATH": os.path.abspath("packages")}
 
 
@@ -184,7 +184,7 @@ class ProgramsTest(DiscoveryCase):
         return kill
 
     def test_patroni_fails_over_as_with_consul(self):
-        env, consul = install("patroni[consul]==4.1.6", "psycopg2-binary"), self.real_consul()
+        env, consul = install("patroni[consul]==4.1.6", "psycopg2-binary", python=sys.executable), self.real_consul()
         os.chmod(".", 0o777)
         ports = self.follower.dns, consul.dns
 
