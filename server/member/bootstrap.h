@@ -22,7 +22,6 @@
 #include "server/member/config.h"
 #include "server/member/joining/join_file.h"
 #include "server/member/repair/damage_note.h"
-#include "server/member/start/volume_note.h"
 #include "storage/data_dir.h"
 #include "storage/encryption/keyring.h"
 #include "storage/log/raft_log.h"
@@ -34,18 +33,17 @@ namespace keel::server {
 
 // Describes the damage found at startup and how it was handled.
 struct StartDamage {
-  std::optional<DamageNote> doubt;  // If set, the member must not vote until this damage is repaired.
-  bool is_repaired = false;         // Damage was repaired before the member began to run.
-  bool is_accepted = false;         // The operator has accepted the damage with --accept-data-loss.
+  std::optional<DamageNote> doubt;   // If set, the member must not vote until this damage is repaired.
+  bool is_repaired = false;          // Damage was repaired before the member began to run.
+  bool is_accepted = false;          // The operator has accepted the damage with --accept-data-loss.
   bool keeps_damaged_state = false;  // That damage includes the state, which is then no copy for a peer.
-  bool has_new_state = false;       // The state was copied from a peer.
-  bool has_dropped_fork = false;    // The member has given up entries that it had committed.
+  bool has_new_state = false;        // The state was copied from a peer.
+  bool has_dropped_fork = false;     // The member has given up entries that it had committed.
 };
 
 // Members are in an order that allows their destruction.
 struct Bootstrapped {
   std::unique_ptr<storage::VolumePin> volume_pin;
-  std::optional<VolumeNote> volume_note;  // It is as of the start.
   std::unique_ptr<storage::KeyScope> key_scope;
   std::unique_ptr<storage::DataDir> data_dir;
   std::shared_ptr<JoinFile> join_file;
@@ -69,7 +67,7 @@ struct Bootstrapped {
   bool is_forced = false;  // This start has made the member the only one.
   StartDamage damage;
   std::string gone_back;  // Says why the cluster lacks writes that it had before this start. It names no files.
-  Tenure tenure = {};  // That of the running members which this one rejoins.
+  Tenure tenure = {};     // That of the running members which this one rejoins.
 
   // The log may be shorter than the peers remember it, and this member has taken that into account.
   bool KnowsOfLoss() const { return initial.hard_state.abstains || damage.is_accepted; }
@@ -105,8 +103,8 @@ bool IsRemovedError(const absl::Status& status);
 // REQUIRES: config.Validate() was OK.
 absl::Status CheckFirstStart(const Config& config);
 
-// Fills in the rest of `member`, whose log and state are open, and counts the start. With `is_forced` it makes the member
-// the only one. `log_options` reopen the log.
+// Fills in the rest of `member`, whose log and state are open, and counts the start. With `is_forced` it makes the
+// member the only one. `log_options` reopen the log.
 absl::Status FinishBootstrap(const Config& config, const storage::RaftLogOptions& log_options, Bootstrapped* member);
 
 }  // namespace keel::server

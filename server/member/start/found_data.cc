@@ -612,7 +612,8 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
       })
       .IgnoreError();
   if (!config_.drill)
-    member_->volume_note = NoteVolumes(config_, member_->identity, *member_->store, join_file_->record());
+    NoteVolumes(config_, member_->identity, *member_->store, join_file_->record(),
+                member_->founding->record().admitted());
   if (!member_->damage.doubt.has_value()) KEEL_RETURN_IF_ERROR(RemoveDamageNote(dir.path()));
   return std::move(*member_);
 }

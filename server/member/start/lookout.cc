@@ -95,8 +95,6 @@ void Lookout::Stop() {
   NoteLeader(has_leader);
   if (has_leader) NoteAbsentMembers(Clock::Real().Now());
   NoteProgress(config_, data_.identity, *data_.store, data_.ancestry->Get());
-  if (data_.volume_note.has_value() && !storage::VolumePin::Check(config_.data_dir).ok())
-    NoteCoveredRun(config_, *data_.volume_note, *data_.store, data_.ancestry->Get());
 }
 
 void Lookout::Serve(const joining::Request& request, absl::Time deadline,

@@ -3,10 +3,12 @@
 #include <mntent.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <algorithm>
 #include <array>
 #include <climits>
 #include <filesystem>
 #include <fstream>
+#include <iomanip>
 #include <set>
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
@@ -129,6 +131,33 @@ std::optional<VolumePlace> FindVolumePlace(const std::string& dir) {
   if (struct statvfs system{}; ::statvfs(real.c_str(), &system) == 0) place.file_system = system.f_fsid;
   if (struct stat file{}; ::stat(real.c_str(), &file) == 0) place.inode = file.st_ino;
   return place;
+}
+
+// A further volume on the way shortens the path within it, and lengthens that of the mount point.
+bool LacksMount(const VolumePlace& noted, const VolumePlace& now) {
+  return noted.mounts > 0 && (!noted.within.ends_with(now.within) || now.point_size < noted.point_size);
+}
+
+bool HasMoved(const VolumePlace& noted, const VolumePlace& now) {
+  return now.within != noted.within || now.mounts > std::max<size_t>(noted.mounts, 1);
+}
+
+bool IsTmpfsCovered(const VolumePlace& noted, const std::string& dir) {
+  const std::vector<MountEntry> entries = ReadMountInfo();
+  const MountEntry* const own = MountOf(dir, entries);
+  return own != nullptr && std::ranges::any_of(entries, [&](const MountEntry& entry) {
+           return entry.is_tmpfs && entry.point == dir.substr(0, noted.point_size) && entry.device != own->device;
+         });
+}
+
+std::ostream& operator<<(std::ostream& text, const VolumePlace& place) {
+  return text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.is_tmpfs
+              << " " << place.file_system << " " << place.inode;
+}
+
+std::istream& operator>>(std::istream& text, VolumePlace& place) {
+  return text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.is_tmpfs >> place.file_system >>
+         place.inode;
 }
 
 std::optional<std::string> FindPendingMount(const std::vector<std::string>& dirs) {

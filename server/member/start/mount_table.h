@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <iosfwd>
 #include <optional>
 #include <string>
 #include <vector>
@@ -29,5 +30,15 @@ struct VolumePlace {
 
 // Returns where `dir` lies or would be created, or nullopt if the kernel does not tell.
 std::optional<VolumePlace> FindVolumePlace(const std::string& dir);
+
+// These compare the place at which a directory was `noted` with its present one.
+bool LacksMount(const VolumePlace& noted, const VolumePlace& now);
+bool HasMoved(const VolumePlace& noted, const VolumePlace& now);
+// Returns true if the tmpfs of the `noted` place of `dir` is still mounted, and another mount hides it.
+bool IsTmpfsCovered(const VolumePlace& noted, const std::string& dir);
+
+// The text of a place is one line, without its end.
+std::ostream& operator<<(std::ostream& text, const VolumePlace& place);
+std::istream& operator>>(std::istream& text, VolumePlace& place);
 
 }  // namespace keel::server

@@ -105,7 +105,7 @@ uint64_t FindPredecessor(const Config& config, const storage::MemberIdentity& id
 std::optional<VolumeNote> ReadLastNoteOf(const Config& config, uint64_t directory_id) {
   std::optional<VolumeNote> own = ReadVolumeNote(config);
   for (const VolumeNote& note : NotesOfPlace(config)) {
-    if (own.has_value() && note.path == own->path) break;
+    if (own.has_value() && note.started_at <= own->started_at) break;
     // The directory that a restore had replaced may have gone on after all, with higher revisions.
     const bool has_returned = own.has_value() && own->directory_id == directory_id && note.restored_revision != 0 &&
                               GoesOnFrom(*own, note.directory_id);

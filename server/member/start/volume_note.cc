@@ -1,6 +1,5 @@
 #include "server/member/start/volume_note.h"
 
-#include <unistd.h>
 #include <algorithm>
 #include <filesystem>
 #include <iomanip>
@@ -19,11 +18,14 @@
 #include "server/member/member_ports.h"
 #include "server/member/start/cache_folder.h"
 #include "server/member/start/other_paths.h"
+#include "server/member/start/spare_note.h"
 
 namespace keel::server {
 namespace {
 
 constexpr std::array<const char*, 3> kVolumeParts = {"", "/log", "/state"};
+
+std::string NoteNameOf(const Config& config) { return CacheNameOf(config) + kVolumeNoteExtension; }
 
 absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   std::ostringstream text;
@@ -32,23 +34,49 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
        << note.restored_revision << " " << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " "
        << note.flags_id << " " << note.consent << " " << note.backup_id << " " << note.rollback_revision << " "
        << note.was_exchanged << " " << note.has_writes << " " << note.predecessor_id << " " << note.applied_leader
-       << " " << note.founding_id << " " << std::quoted(AbsoluteDir(config.data_dir)) << " "
+       << " " << note.founding_id << " " << note.is_admitted << " " << std::quoted(AbsoluteDir(config.data_dir)) << " "
        << std::quoted(note.peer_urls) << " " << std::quoted(note.ports) << " " << std::quoted(note.real_dir) << "\n";
-  for (const VolumePlace& place : note.places) {
-    text << std::quoted(place.within) << " " << place.point_size << " " << place.mounts << " " << place.file_system
-         << " " << place.inode << "\n";
-  }
+  for (const VolumePlace& place : note.places) text << place << "\n";
   for (const auto& [name, directory_id] : note.members) text << std::quoted(name) << " " << directory_id << "\n";
-  return WriteCacheFile(CacheNameOf(config) + kVolumeNoteExtension, text.str());
+  absl::Status written = WriteCacheFile(NoteNameOf(config), text.str());
+  WriteSpareNote(config, text.str()).IgnoreError();  // Only a second accident would need it.
+  return written;
 }
 
-// A failure is no warning, because a container often has no other place to write in, and its volumes are never late.
-void SaveVolumeNote(const Config& config, const VolumeNote& note) {
-  if (const absl::Status written = WriteVolumeNote(config, note); !written.ok()) {
-    KEEL_LOG_INFO(
-        "cannot note the data's volume; if it can be mounted late, set CACHE_DIRECTORY to a folder outside it",
-        {{"reason", std::string(written.message())}});
-  }
+std::optional<VolumeNote> ParseVolumeNote(const std::string& path, const std::string& content) {
+  VolumeNote note{.path = path};
+  std::istringstream text(content);
+  text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
+      note.applied_term >> note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >>
+      note.was_emptied >> note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >>
+      note.rollback_revision >> note.was_exchanged >> note.has_writes >> note.predecessor_id >> note.applied_leader >>
+      note.founding_id >> note.is_admitted >> std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >>
+      std::quoted(note.ports) >> std::quoted(note.real_dir);
+  for (VolumePlace& place : note.places) text >> place;
+  if (text.fail()) return std::nullopt;
+  for (std::string name; text >> std::quoted(name);) text >> note.members[name];
+  return note;
+}
+
+// Returns the note of the member's last start, also if that was on a tmpfs.
+std::optional<VolumeNote> ReadNoteOrSpare(const Config& config) {
+  const std::string path = CachePathOf(NoteNameOf(config));
+  std::optional<VolumeNote> note = ParseVolumeNote(path, ReadSmallFile(path).value_or(""));
+  const SpareNote found = ReadSpareNote(config).value_or(SpareNote());
+  std::optional<VolumeNote> spare = ParseVolumeNote(found.path, found.text);
+  return spare.has_value() && (!note.has_value() || note->started_at < spare->started_at) ? spare : note;
+}
+
+// A tmpfs brings no data when it is mounted, so there is nothing to wait for unless another volume hides it.
+std::optional<VolumeNote> UnlessOfTmpfs(std::optional<VolumeNote> note) {
+  if (note.has_value() && note->places[0].is_tmpfs && !IsTmpfsCovered(note->places[0], note->real_dir))
+    return std::nullopt;
+  return note;
+}
+
+// Returns true if neither the noted directory nor one before it can have taken a write.
+bool IsOfBlankStart(const VolumeNote& note) {
+  return !note.is_admitted && !note.has_served && note.applied_index <= 1 && note.replaced_id == 0;
 }
 
 void DescribeProgress(const storage::StateStore& store, const joining::Ancestry& ancestry, VolumeNote* note) {
@@ -69,11 +97,6 @@ void DescribeProgress(const storage::StateStore& store, const joining::Ancestry&
     for (const std::string& url : member.peer_urls)
       absl::StrAppend(&note->peer_urls, note->peer_urls.empty() ? "" : ",", url);
   }
-}
-
-// A further volume on the way shortens the path within it, and lengthens that of the mount point.
-bool LacksMount(const VolumePlace& noted, const VolumePlace& now) {
-  return noted.mounts > 0 && (!noted.within.ends_with(now.within) || now.point_size < noted.point_size);
 }
 
 // Returns true if the directory has run on this host and was deleted, as when a script wipes a test cluster.
@@ -130,24 +153,10 @@ WrongVolume ChoiceOfCluster(const Config& config, const VolumeNote& note) {
 }  // namespace
 
 std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
-  VolumeNote note{.path = path};
-  std::istringstream text(ReadSmallFile(note.path).value_or(""));
-  text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
-      note.applied_term >> note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >>
-      note.was_emptied >> note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >>
-      note.rollback_revision >> note.was_exchanged >> note.has_writes >> note.predecessor_id >> note.applied_leader >>
-      note.founding_id >> std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports) >>
-      std::quoted(note.real_dir);
-  for (VolumePlace& place : note.places)
-    text >> std::quoted(place.within) >> place.point_size >> place.mounts >> place.file_system >> place.inode;
-  if (text.fail()) return std::nullopt;
-  for (std::string name; text >> std::quoted(name);) text >> note.members[name];
-  return note;
+  return UnlessOfTmpfs(ParseVolumeNote(path, ReadSmallFile(path).value_or("")));
 }
 
-std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
-  return ReadVolumeNoteAt(CachePathOf(CacheNameOf(config) + kVolumeNoteExtension));
-}
+std::optional<VolumeNote> ReadVolumeNote(const Config& config) { return UnlessOfTmpfs(ReadNoteOrSpare(config)); }
 
 std::vector<VolumeNote> ReadAllVolumeNotes() {
   std::vector<VolumeNote> notes;
@@ -189,9 +198,10 @@ void WarnOfSpentConsent(const Config& config) {
                 {{"note", ReadVolumeNote(config).value_or(VolumeNote()).path}});
 }
 
-std::optional<VolumeNote> NoteVolumes(const Config& config, const storage::MemberIdentity& identity,
-                                      const storage::StateStore& store, const joining::Record& record) {
+void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
+                 const joining::Record& record, bool is_admitted) {
   VolumeNote note{"", identity.cluster_id, identity.member_id, identity.directory_id, identity.starts};
+  note.is_admitted = is_admitted;
   note.was_forced = config.force_new_cluster;
   note.started_at = record.started_at();
   note.flags_id = ComputeIds(config).cluster_id;
@@ -214,31 +224,32 @@ std::optional<VolumeNote> NoteVolumes(const Config& config, const storage::Membe
   DescribeProgress(store, record.ancestry(), &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);
-    if (!place.has_value()) return std::nullopt;
+    if (!place.has_value()) return;
     note.places[i] = *place;
   }
-  // A tmpfs brings no data when it is mounted, so there is nothing to wait for.
-  if (!note.places[0].is_tmpfs) {
-    SaveVolumeNote(config, note);
-    NotePath(config, identity.directory_id);
-  } else if (former.has_value()) {
-    ::unlink(former->path.c_str());
+  // A failure is no warning, because a container often has no other place to write in, and its volumes are never late.
+  if (const absl::Status written = WriteVolumeNote(config, note); !written.ok()) {
+    KEEL_LOG_INFO(
+        "cannot note the data's volume; if it can be mounted late, set CACHE_DIRECTORY to a folder outside it",
+        {{"reason", std::string(written.message())}});
   }
-  return note;
+  NotePath(config, identity.directory_id);
+}
+
+void NoteAdmission(const Config& config, const storage::MemberIdentity& identity) {
+  std::optional<VolumeNote> note = ReadNoteOrSpare(config);
+  if (note.has_value() && note->directory_id == identity.directory_id && !std::exchange(note->is_admitted, true))
+    WriteVolumeNote(config, *note).IgnoreError();  // NoteProgress() makes up for it.
 }
 
 void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
                   const joining::Ancestry& ancestry) {
-  std::optional<VolumeNote> note = ReadVolumeNote(config);
-  if (note.has_value() && note->directory_id == identity.directory_id && Advance(store, ancestry, &*note))
+  std::optional<VolumeNote> note = ReadNoteOrSpare(config);
+  if (!note.has_value() || note->directory_id != identity.directory_id) return;
+  const bool is_spare = note->path != CachePathOf(NoteNameOf(config));
+  if (Advance(store, ancestry, &*note) || is_spare)
     WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
-}
-
-void NoteCoveredRun(const Config& config, VolumeNote note, const storage::StateStore& store,
-                    const joining::Ancestry& ancestry) {
-  Advance(store, ancestry, &note);
-  SaveVolumeNote(config, note);
-  NotePath(config, note.directory_id);
+  if (is_spare) NotePath(config, identity.directory_id);
 }
 
 void NoteExchange(const Config& config, VolumeNote note) {
@@ -273,8 +284,8 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
                                     ". To let the members exchange their directories, remove ", note.path)};
   }
   // A fresh restore has never been started. It is the operator's will, unless the member has gone on since it was made.
-  const bool is_foreign =
-      !is_same && (found.starts > 0 || (note.has_served && IsRestoreFromBefore(ModifiedAt(note.path), config)));
+  const bool is_foreign = !is_same && !IsOfBlankStart(note) &&
+                          (found.starts > 0 || (note.has_served && IsRestoreFromBefore(ModifiedAt(note.path), config)));
   const bool is_other_cluster = is_foreign && found.founding_id != note.founding_id;
   const std::array<bool, 3> is_absent = {found.own.directory_id() == 0 || is_foreign,
                                          is_same && found.own.log() == Standing::MISSING,
@@ -297,7 +308,7 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
     // An empty volume is a slip that the operator will undo.
     const bool is_replaceable = (i == 1 && is_older[i]) || (i == 2 && found.has_older_state);
     if (is_replaceable && found.replaces_parts) continue;
-    const bool has_moved = now->within != noted.within || now->mounts > std::max<size_t>(noted.mounts, 1);
+    const bool has_moved = HasMoved(noted, *now);
     const bool is_exchanged = has_moved || now->file_system != noted.file_system;
     if (is_older[i] && (is_exchanged || ((found.has_run || note.was_exchanged) && now->inode != noted.inode)))
       return WrongVolume{

@@ -4,7 +4,7 @@
 // is not mounted would look like a first start or a lost log, and an old copy on another one like the member's data.
 //
 // The note is a text file in the CacheFolder(). Its first line has the numbers and the four texts of a VolumeNote,
-// the next three have a VolumePlace each, and the others a member.
+// the next three have a VolumePlace each, and the others a member. It may have a copy (spare_note.h).
 
 #include <array>
 #include <map>
@@ -37,6 +37,7 @@ struct VolumeNote {
   int64_t started_at = 0;             // As in joining::Record.
   int64_t restored_revision = 0;      // It is the revision at `applied_index` if the cluster has ever had a rollback.
   bool has_served = false;            // The directory has applied an entry here, in any of its runs.
+  bool is_admitted = false;           // A founding has admitted the directory, so it may acknowledge entries.
   bool was_emptied = false;           // The directory is still blank, and a former peer may have its cluster's data.
   bool was_exchanged = false;         // The running member has found other files in the place of its own.
   bool has_writes = false;            // The revision has moved.
@@ -59,15 +60,12 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config);
 std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path);
 // Returns the notes of all members that share this one's folder.
 std::vector<VolumeNote> ReadAllVolumeNotes();
-// These two write the note at a member's start, and keep it up to date. A failure stops nothing.
-std::optional<VolumeNote> NoteVolumes(const Config& config, const storage::MemberIdentity& identity,
-                                      const storage::StateStore& store, const joining::Record& record);
+// These three write the note at a member's start, and keep it up to date. A failure stops nothing.
+void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
+                 const joining::Record& record, bool is_admitted);
+void NoteAdmission(const Config& config, const storage::MemberIdentity& identity);
 void NoteProgress(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
                   const joining::Ancestry& ancestry);
-// Writes the `note` of the start again, once other files have taken the place of the running member's. The mount may
-// have covered the note too, and a tmpfs has had none.
-void NoteCoveredRun(const Config& config, VolumeNote note, const storage::StateStore& store,
-                    const joining::Ancestry& ancestry);
 // Sets `was_exchanged`, so that a restart does not pass for the operator's consent.
 void NoteExchange(const Config& config, VolumeNote note);
 // Sets `was_forced` from the flags. Returns false if there is no note, or it cannot be written.

@@ -1,8 +1,11 @@
 """Members in mount namespaces of their own."""
 
+import contextlib
+import itertools
 import os
 import re
 import shutil
+import tempfile
 
 from backups import restore_flags
 from harness import (
@@ -17,14 +20,15 @@ from harness import (
     eventually,
     introduce,
     must,
+    read,
     run,
     serving,
     write,
 )
 
 
-def among_mounts_of(server):
-    return "nsenter", f"--target={server.process.pid}", "--user", "--mount", "--preserve-credentials", "--wd"
+def among_mounts_of(process):
+    return "nsenter", f"--target={process.pid}", "--user", "--mount", "--preserve-credentials", "--wd"
 
 
 class Mounts(Case):
@@ -35,7 +39,13 @@ class Mounts(Case):
 
     def inside(self, server, *command):
         """Runs the command among the member's mounts."""
-        must(*among_mounts_of(server), *command)
+        must(*among_mounts_of(server.process), *command)
+
+    def host(self, mount):
+        """Returns a wrapper for commands that share mounts, which outlast a member. `mount` may be empty."""
+        holder = self.spawn("host.log", *(after_mounting(mount) if mount else UNSHARE), "sleep", "infinity")
+        eventually(lambda: read(f"/proc/{holder.pid}/comm") == "sleep\n")
+        return among_mounts_of(holder)
 
     def await_reason(self, server, pattern):
         return eventually(lambda: re.search("the member is waiting.*" + pattern, server.log()[server.log_start :]))
@@ -139,7 +149,7 @@ class Mounts(Case):
         self.inside(server, "mount", "--bind", "volume", server.name)
         note = eventually(lambda: re.search(r"Either choice loses any writes.* or remove (\S+) to keep this one", server.log()))[1]
         eventually(lambda: "loses nothing unless that log says so" in server.ctl("--command-timeout=1s", "doctor").text)
-        eventually(lambda: run(*among_mounts_of(server), "umount", server.name).returncode == 0)
+        eventually(lambda: run(*among_mounts_of(server.process), "umount", server.name).returncode == 0)
         eventually(lambda: server.ctl("user", "list").text == "someone\n")
         self.inside(server, "mount", "--bind", "volume", server.name)
         eventually(lambda: len(re.findall("the member is waiting.*Either choice", server.log())) > 1)
@@ -166,23 +176,78 @@ class Mounts(Case):
         self.inside(server, "mount", "--bind", "rehearsal", server.name)
         self.await_reason(server, "Either choice")
 
-    def test_a_late_volume_gets_the_choice_although_no_note_is_left(self):
-        for name, first in ("with notes", "--bind early place"), ("tmpfs", "-t tmpfs none place"):
-            with self.subTest(name):
+    def test_a_late_volume_gets_the_choice_although_it_covers_the_note(self):
+        firsts = "", "--bind early place", "-t tmpfs none place"
+        for first, notes, restarts in itertools.product(firsts, ("place/notes", "notes"), (False, True)):
+            with self.subTest(first=first, notes=notes, restarts=restarts), contextlib.chdir(tempfile.mkdtemp(dir=os.getcwd())):
                 for folder in "place", "early", "volume":
-                    shutil.rmtree(folder, ignore_errors=True)
                     os.mkdir(folder)
-                server = Server(self, "--data-dir=place/data")
-                env = {"CACHE_DIRECTORY": os.path.abspath("place/notes")}
-                for mount in "--bind volume place", first:
-                    self.assertTrue(server.start(*after_mounting(mount), env=env), server.log())
-                    server.do("put", "a", mount.split()[-2])
-                    if mount != first:
-                        server.stop()
-                self.inside(server, "mount", "--bind", "volume", "place")
-                self.inside(server, "rm", self.await_reason(server, r"Either choice.* or remove (\S+) to keep")[1])
-                eventually(lambda server=server: server.ctl("get", "a").text == "a\nvolume\n")
+                server, env = Server(self, "--data-dir=volume/data"), {"CACHE_DIRECTORY": os.path.abspath(notes)}
+                self.assertTrue(server.start(env={"CACHE_DIRECTORY": os.path.abspath("former host")}), server.log())
+                server.do("put", "a", "real")
                 server.stop()
+
+                host = self.host(first)
+                server.set("--data-dir=place/data")
+                self.assertTrue(server.start(*host, env=env), server.log())
+                server.do("put", "a", "early")
+                if restarts:
+                    server.stop()
+                must(*host, "mount", "--bind", "volume", "place")
+                if restarts:
+                    server.launch(*host, env=env)
+                must(*host, "rm", self.await_reason(server, r"Either choice.* or remove (\S+) to keep")[1])
+                eventually(lambda server=server: server.ctl("get", "a").text == "a\nreal\n")
+                server.stop()
+
+    def test_a_member_waits_for_a_volume_that_is_missing_together_with_its_note(self):
+        for notes in "place", "second place":
+            with self.subTest(notes), contextlib.chdir(tempfile.mkdtemp(dir=os.getcwd())):
+                for folder in "place", "second place", "volume", "second volume":
+                    os.mkdir(folder)
+                server, env = Server(self, "--data-dir=place/data"), {"CACHE_DIRECTORY": os.path.abspath(notes + "/notes")}
+                mounts = "--bind volume place && mount --bind 'second volume' 'second place'"
+                self.assertTrue(server.start(*after_mounting(mounts), env=env), server.log())
+                server.do("put", "a", "1")
+                server.stop()
+                server.launch(*UNSHARE, env=env)
+                self.await_reason(server, "which is not mounted")
+                self.inside(server, "sh", "-c", "mount " + mounts)
+                eventually(lambda server=server: server.ctl("get", "a").text == "a\n1\n")
+                server.stop()
+
+    def test_a_script_that_wipes_the_notes_starts_without_a_trace_of_its_last_run(self):
+        server, env = Server(self, "--data-dir=volume/data"), {"CACHE_DIRECTORY": os.path.abspath("notes")}
+        os.mkdir("volume")
+        self.assertTrue(server.start(*after_mounting("-t ramfs none volume"), env=env), server.log())
+        server.stop()
+        shutil.rmtree("notes")
+        self.assertTrue(server.start(env=env), server.log())
+
+    def test_no_member_waits_for_a_tmpfs_that_is_gone(self):
+        server = Server(self, "--data-dir=volume/place/data")
+        os.makedirs("volume/place")
+        outer = "--bind volume volume"
+        for mounts in outer + " && mount -t tmpfs none volume/place", outer:
+            self.assertTrue(server.start(*after_mounting(mounts)), server.log())
+            server.do("put", "a", "1")
+            server.stop()
+
+    def test_a_late_volume_needs_no_choice_if_no_founding_has_admitted_the_first_directory(self):
+        a, b = members = introduce([Server(self) for _ in range(2)])
+        for member in members:
+            member.launch(env={"CACHE_DIRECTORY": os.path.abspath("former host")})
+        a.await_ready().do("put", "a", "1")
+        for member in members:
+            member.stop()
+        os.rename(a.name, "volume")
+        a.launch(*UNSHARE)
+        eventually(lambda: "keel_founding_waiting_info{" in a.get("/metrics", port=a.metrics)[1])
+        self.inside(a, "mount", "--bind", "volume", a.name)
+        eventually(lambda: a.log()[a.log_start :].count('"msg":"recovered"') > 1 or "Either choice" in a.log())
+        self.assertNotIn("Either choice", a.log())
+        self.assertTrue(b.start(), b.log())
+        eventually(lambda: a.ctl("get", "a").text == "a\n1\n")
 
     def test_a_waiting_member_leaves_the_files_of_a_late_volume_alone(self):
         a, b = members = introduce([Server(self) for _ in range(2)])
