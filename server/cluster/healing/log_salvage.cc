@@ -1,7 +1,7 @@
 #include "server/cluster/healing/log_salvage.h"
 
 #include <algorithm>
-#include "absl/algorithm/container.h"
+#include "server/cluster/peer/ancestry.h"
 
 namespace keel::server {
 namespace {
@@ -9,10 +9,8 @@ namespace {
 using storage::LogRun;
 
 bool IsCommittedAt(const LogRun& run, raft::Index index, const joining::Ancestry& ancestry) {
-  return absl::c_any_of(ancestry.terms(), [&](const joining::Ancestry::Term& term) {
-    return term.first_index() <= index.value() && index.value() <= term.last_index() &&
-           run.TermAt(index) == raft::Term(term.term());
-  });
+  const joining::Ancestry::Term* const term = FindTermAt(ancestry, index.value());
+  return term != nullptr && run.TermAt(index) == raft::Term(term->term());
 }
 
 // Returns the last index up to which `log` is known to equal the log that `run` comes from.

@@ -54,18 +54,10 @@ bool HasRecoveredFrom(const joining::Standing& member, const joining::Standing& 
           (IsOnlyVoter(member) && (HasGivenUp(member, other) || is_sibling)));
 }
 
-// Returns the term that has the committed entry with this index, or null.
-const joining::Ancestry::Term* FindTermAt(uint64_t index, const joining::Standing& member) {
-  const auto found = absl::c_find_if(member.ancestry().terms(), [index](const joining::Ancestry::Term& term) {
-    return term.first_index() <= index && index <= term.last_index();
-  });
-  return found != member.ancestry().terms().end() ? &*found : nullptr;
-}
-
 // Returns true if the leader of `member` lacks a change of the membership that it has committed in its own term. Such a
 // leader was resumed from a snapshot of its memory, so its side has not served for as long as it claims.
 bool HasForgetfulLeader(const joining::Standing& member, const joining::Standing& other) {
-  const joining::Ancestry::Term* const changed = FindTermAt(other.membership_index(), other);
+  const joining::Ancestry::Term* const changed = FindTermAt(other.ancestry(), other.membership_index());
   return member.has_leader() && member.membership_index() < other.membership_index() && changed != nullptr &&
          changed->term() == member.last_term() && changed->leader_process() != 0 &&
          changed->leader_process() == LeaderOf(member.ancestry(), member.last_term());
@@ -76,8 +68,8 @@ bool HasForgetfulLeader(const joining::Standing& member, const joining::Standing
 bool HasHadResumedLeader(const joining::Standing& member, const joining::Standing& other) {
   const std::optional<uint64_t> fork = FindFork(member.ancestry().marks(), other.ancestry().marks());
   if (!fork.has_value()) return false;
-  const joining::Ancestry::Term* const ours = FindTermAt(*fork, member);
-  const joining::Ancestry::Term* const theirs = FindTermAt(*fork, other);
+  const joining::Ancestry::Term* const ours = FindTermAt(member.ancestry(), *fork);
+  const joining::Ancestry::Term* const theirs = FindTermAt(other.ancestry(), *fork);
   if (ours == nullptr || theirs == nullptr || ours->term() != theirs->term() || ours->leader_process() == 0 ||
       ours->leader_process() != theirs->leader_process())
     return false;

@@ -61,6 +61,13 @@ raft::EntryId EndOf(const Ancestry& ancestry) {
   return {raft::Term(ancestry.terms().rbegin()->term()), raft::Index(ancestry.terms().rbegin()->last_index())};
 }
 
+const Ancestry::Term* FindTermAt(const Ancestry& ancestry, uint64_t index) {
+  const auto found = std::ranges::find_if(ancestry.terms(), [index](const Ancestry::Term& term) {
+    return term.first_index() <= index && index <= term.last_index();
+  });
+  return found != ancestry.terms().end() ? &*found : nullptr;
+}
+
 uint64_t LeaderOf(const Ancestry& ancestry, uint64_t term) {
   const auto found = std::ranges::lower_bound(ancestry.terms(), term, {}, &Ancestry::Term::term);
   return found != ancestry.terms().end() && found->term() == term ? found->leader_process() : 0;

@@ -23,6 +23,9 @@ joining::Ancestry AncestryOfLog(std::span<const raft::TermRun> runs, raft::Index
 // Returns the last entry that is known to be committed, or zeroes.
 raft::EntryId EndOf(const joining::Ancestry& ancestry);
 
+// Returns the term that has the committed entry with this index, or null.
+const joining::Ancestry::Term* FindTermAt(const joining::Ancestry& ancestry, uint64_t index);
+
 // Returns the process that has led the term, or zero if that is unknown.
 uint64_t LeaderOf(const joining::Ancestry& ancestry, uint64_t term);
 
