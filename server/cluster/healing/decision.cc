@@ -25,6 +25,7 @@ using joining::Standing;
 // A new member gives its id up if its directory is not admitted within this many election timeouts.
 constexpr double kTimeoutsForAdmission = 20;
 constexpr double kTimeoutsForArchive = 30;
+constexpr char kChooseSide[] = "; choose the side to keep (docs/outage.md, \"Two sides\"): ";
 
 // Returns true if a start has begun a recovery, and has ended before the new founding was drawn.
 bool HasUnfinishedRecovery(const Situation& now) {
@@ -35,6 +36,8 @@ bool HasUnfinishedRecovery(const Situation& now) {
 bool Lists(const Standing& lister, const Standing& member) {
   return std::ranges::count(lister.members(), member.member_id(), &Standing::Member::id) > 0;
 }
+
+Decision::Witness AsWitness(const Standing& member) { return {member.name(), EndOf(member.ancestry()).index.value()}; }
 
 // The rules in the order of the table in README.md. Each returns nullopt if it does not apply.
 class StartRules {
@@ -206,9 +209,17 @@ class StartRules {
     });
     if (twin != nullptr && !now_.record.is_copy()) {
       const std::string runs = absl::StrCat("the member already runs at ", absl::StrJoin(twin->peer_urls(), ","));
-      const bool holds_more =
-          (!HidesLog(*twin) && LogEnd(own_) > LogEnd(*twin)) || MayHaveForked(own_.ancestry(), twin->ancestry());
-      if (!holds_more) return Decision{kMarkCopy, runs};
+      if (MayHaveForked(own_.ancestry(), twin->ancestry())) {
+        return AsYielded(
+            {kWait, absl::StrCat(runs,
+                                 ", but on a copy that lacks entries of this directory, and has others of its own; "
+                                 "that log ends with entry ",
+                                 twin->last_index(), ", and this one with entry ", own_.last_index(), kChooseSide,
+                                 "stop that side, move its directories away, and ask again, or stop this "
+                                 "member and disable it")},
+            *twin);
+      }
+      if (HidesLog(*twin) || LogEnd(own_) <= LogEnd(*twin)) return Decision{kMarkCopy, runs};
       return Decision{kWait, runs + ", but on a copy that lacks entries of this directory; stop that one to keep them"};
     }
     if (!now_.record.is_copy() || (twin == nullptr && IsForced() && Objection().empty())) return std::nullopt;
@@ -231,16 +242,15 @@ class StartRules {
         TenureOf(Fellows(winner, survey_)).since < std::max(own_.serves_since(), now_.record.started_at());
     decision.yields =
         CouldHaveGoneOn() && (IsAlive(winner) || HasWaited()) && (is_elder || winner.last_index() >= own_.last_index());
-    if (decision.yields) decision.witness = winner.name();
+    if (decision.yields) decision.witness = AsWitness(winner);
     return decision;
   }
   Decision AwaitChoice(const std::string& why, const std::string& token, const Standing& winner) const {
     const std::string& longer = winner.last_index() >= own_.last_index() ? winner.name() : own_.name();
     return AsYielded(
         {kWait,
-         absl::StrCat(why, "; ", longer,
-                      " has the longer log; choose the side to keep (docs/outage.md, \"Two sides\"): stop the side of ",
-                      winner.name(), " at ", absl::StrJoin(winner.peer_urls(), ","), " and ask again, or restart ",
+         absl::StrCat(why, "; ", longer, " has the longer log", kChooseSide, "stop the side of ", winner.name(), " at ",
+                      absl::StrJoin(winner.peer_urls(), ","), ", move its directories away, and ask again, or restart ",
                       own_.name(), " with --accept-data-loss=", token, " to give its entries up",
                       own_.recover_file().empty() ? "" : "; its --recover-file takes that token too")},
         winner);
@@ -305,10 +315,9 @@ class StartRules {
   // Returns true if this side of a fork may be a majority, which has taken writes since the operator's consent.
   bool CouldHaveGoneOn() const {
     const auto on_this_side = absl::c_count_if(own_.voters(), [this](uint64_t id) {
-      const auto is_across = [&](const Standing& other) {
-        return other.member_id() == id && !absl::c_linear_search(fellows_.all(), &other);
-      };
-      return id == own_.member_id() || FindAnswer(is_across) == nullptr;
+      // A member and its copy can be on different sides.
+      return std::ranges::count(fellows_.all(), id, &Standing::member_id) > 0 ||
+             FindAnswer([id](const Standing& other) { return other.member_id() == id; }) == nullptr;
     });
     return 2 * on_this_side > own_.voters_size();
   }
@@ -512,7 +521,7 @@ class StartRules {
           .reason = witness->name() + (witness->superseded_start() != 0
                                            ? " has found in its archive that the cluster has gone on elsewhere"
                                            : " has committed entries that the voters lack, so some are older copies"),
-          .witness = witness->name()};
+          .witness = AsWitness(*witness)};
     }
     // Voters that start together could elect a leader before they look again. An absent one may yet hold the entries.
     if (const Standing* const archivist = fellows_.ArchivistOfLoss();
@@ -627,6 +636,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_is_superseded();
   record->clear_is_outdated();
   record->clear_witness();
+  record->clear_witnessed_index();
   record->clear_has_yielded();
   record->clear_stopped_for();
   record->clear_stopped_at();
@@ -659,7 +669,10 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   // A token that has been overruled must not fire later, when the member that spoke against it is away.
   if (has_token && decision.step == kRun && (own.waits() || situation.waited >= kPatienceTimeouts)) EndOutage(record);
   if (decision.is_superseded) record->set_is_superseded(true);
-  if (decision.witness.has_value()) record->set_witness(*decision.witness);
+  if (decision.witness.has_value()) {
+    record->set_witness(decision.witness->name);
+    record->set_witnessed_index(std::max(record->witnessed_index(), decision.witness->index));
+  }
   if (decision.yields) record->set_has_yielded(true);
   RememberOtherCluster(situation, survey, record);
   // An overruled flag must not fire later either.

@@ -84,15 +84,20 @@ struct Decision {
     kRepair,   // Set the damaged parts aside, and run without a vote until the leader has replaced them.
     kRecover,  // Run as the only member of a new founding.
   };
+  // The member must remember this peer, as in Record.
+  struct Witness {
+    std::string name;
+    uint64_t index = 0;
+  };
   Step step = Step::kRun;
   std::string reason;                                             // Only that of kRefuse may name files.
   bool accepts_loss = false;                                      // The member votes with what is left of its data.
   std::vector<uint64_t> donors;                                   // By Standing.process.
   absl::StatusCode code = absl::StatusCode::kFailedPrecondition;  // For kRefuse.
-  bool drops_fork = false;                  // For kRepair: state and log are set aside even if they are sound.
-  bool is_superseded = false;               // The member must remember that its cluster has gone on without it.
-  std::optional<std::string> witness = {};  // The member must remember this peer, as in Record.
-  bool yields = false;                      // The witness serves on another side.
+  bool drops_fork = false;     // For kRepair: state and log are set aside even if they are sound.
+  bool is_superseded = false;  // The member must remember that its cluster has gone on without it.
+  std::optional<Witness> witness = {};
+  bool yields = false;  // The witness serves on another side.
   // For kRun: the cluster goes on from older copies, so the member owes the unasked rollback with this id. Zero stands
   // for a new id.
   std::optional<uint64_t> unasked_rollback = {};

@@ -10,7 +10,7 @@
 
 namespace keel::server {
 
-inline constexpr char kRestoreSection[] = "(docs/outage.md, step 4)";
+inline constexpr char kRestoreSection[] = "(docs/outage.md, step 4; keelctl needs --advance-revision)";
 
 // Returns true if the member's log has entries that its own state does not lead up to. HowToUseLog() names the restore
 // that keeps them; the logs of the `further` members lead up to them.

@@ -46,11 +46,13 @@ int64_t ServesSince(const Fellows& side, const joining::Standing& rival) {
 // The other side may have removed that member before its recovery, without its knowledge. Without --join only the
 // member itself remembers the recovery, so those that it has added since could not stop with it.
 bool HasRecoveredFrom(const joining::Standing& member, const joining::Standing& other) {
-  // Each of two recoveries from one founding was meant to replace the other member.
+  // Each of two recoveries from one founding was meant to replace the other side.
   const bool is_sibling = IsOnlyVoter(other) && member.has_recovery() && other.has_recovery() &&
                           member.recovery().founding_id() == other.recovery().founding_id();
+  const auto& former = member.former_foundings();
+  const bool shares_former = absl::c_find_first_of(former, other.former_foundings()) != former.end();
   return member.founding_id() != other.founding_id() &&
-         (absl::c_linear_search(member.former_foundings(), other.founding_id()) ||
+         (absl::c_linear_search(former, other.founding_id()) || shares_former ||
           (IsOnlyVoter(member) && (HasGivenUp(member, other) || is_sibling)));
 }
 

@@ -96,6 +96,7 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   if (record.has_witness() && standing->waits() && HasState(*standing) && standing->log() == Standing::SOUND) {
     standing->set_is_set_back(true);
     standing->add_noted_members(record.witness());
+    standing->set_witnessed_index(record.witnessed_index());
   }
   standing->set_has_yielded(record.has_yielded() && !record.is_superseded());
   if (record.is_superseded()) standing->set_is_superseded(true);
@@ -375,7 +376,8 @@ bool Fellows::MayLeadToMore(const Standing& member, const Standing& best) const 
     if (CanVote(best)) return false;
   }
   const uint64_t held = LastValidIndex(best);
-  if (std::max(member.archived_index(), member.later_state_index()) > held || member.archive_has_later_history())
+  if (std::max({member.archived_index(), member.later_state_index(), member.witnessed_index()}) > held ||
+      member.archive_has_later_history() || member.has_yielded())
     return true;
   const bool has_had_more = member.synced_index() > held;
   if (member.is_set_back()) {

@@ -18,6 +18,10 @@ const joining::Standing& NewestLister(const Fellows& fellows) {
   });
 }
 
+uint64_t WitnessedIndex(const Fellows& fellows) {
+  return std::ranges::max(fellows.all(), {}, &joining::Standing::witnessed_index)->witnessed_index();
+}
+
 // Lists what would end the outage without any loss.
 std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, std::vector<std::string> absent) {
   std::vector<std::string> remedies;
@@ -34,6 +38,9 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
   }
   if (!absent.empty())
     remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", "), " with the latest data"));
+  // Copies of the members that hold more may answer under the same names.
+  if (const uint64_t seen = WitnessedIndex(fellows); absent.empty() && seen != 0)
+    remedies.push_back(absl::StrCat("bring back the members that were seen with entry ", seen));
   if (!survey.barred.empty())
     remedies.push_back("mend the TLS settings, which fail with " + absl::StrJoin(survey.barred, ", "));
   // A member that has just joined has no list of the others yet.
@@ -86,6 +93,8 @@ std::string LossAfter(uint64_t index, const Fellows& fellows, const std::vector<
     absl::StrAppend(&loss, "; ", moved->name(), " has since reached entry ", moved->successor_index(),
                     " on another --data-dir, which its log names");
   }
+  if (const uint64_t seen = WitnessedIndex(fellows); seen > index)
+    absl::StrAppend(&loss, "; another member was seen with entry ", seen);
   if (!absent.empty())
     absl::StrAppend(&loss, "; ", absl::StrJoin(absent, ", "),
                     " may have had more, also in an archive that no answering member sees");

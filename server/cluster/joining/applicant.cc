@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "server/cluster/healing/restore_advice.h"
 #include "server/cluster/joining/layout.h"
 
 namespace keel::server {
@@ -184,8 +185,9 @@ std::string Applicant::WhyNotForm(const Survey& survey) const {
         has_archive
             ? absl::StrCat("restore the archive. Only if `keelctl restore` ends before entry ", end.last_index(), ", ")
             : "",
-        "give `keelctl snapshot restore` the newest folder former-* of ", holder,
-        ", or a later backup (docs/outage.md, step 4). Of the members that answer it has most. That loses any write "
+        "give `keelctl snapshot restore` the newest folder former-* of ", holder, ", or a later backup ",
+        kRestoreSection,
+        ". Of the members that answer it has most. That loses any write "
         "after entry ",
         end.last_index());
   }

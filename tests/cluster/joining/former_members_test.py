@@ -31,7 +31,7 @@ class FormerMembersTest(OutageCase):
         (former,) = self.wait(lambda: "set the former member's data aside" in b.log() and glob.glob(f"{b.name}/former-*"))
         lose(a)
         c.launch()
-        self.advice("restore` with the newest folder former-. of n10.*unusable, restart n11 with --recover=", *members)
+        self.advice("restore` with the newest folder former-. of n10.*--advance-revision.*unusable, restart n11 with --recover=", *members)
         shutil.move(former, "former")
         self.advice("impossible, restart n11 with --recover=", *members)
         (drill,) = self.launch(Server(self, "--drill", "--data-dir=former"))

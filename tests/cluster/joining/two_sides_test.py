@@ -361,3 +361,42 @@ class TwoSidesTest(OutageCase):
             member.set("--form-empty")
             member.launch()
         self.assertFalse(self.has(c))
+
+    def test_a_side_that_has_stopped_takes_no_copy_of_its_rival_for_that_rival(self):
+        retired = self.launch(*self.static(3))
+        self.put(retired[0], "early")
+        for member in retired:
+            member.stop()
+        moved = self.static(3)[:2]
+        for original, clone in zip(retired, moved):
+            shutil.copytree(original.name, clone.name)
+            clone.set("--initial-cluster-state=existing", f"--name={original.name}")
+        self.launch(*moved)
+        for _ in range(30):
+            self.put(moved[0])
+        for member in moved:
+            member.pause()
+        self.put(self.launch(*retired)[0], "other side")
+        for member in moved:
+            member.resume()
+        for member in retired:
+            self.says(member, "choose the side to keep")
+        kill(*moved)
+        self.advice(r"(?s)has stopped for another side.*bring back the members that were seen.*--recover=", *retired)
+        self.assertTrue(self.has(self.launch(*moved)[0]))
+
+    def test_two_recoveries_from_one_cluster_are_rivals_also_after_one_has_grown(self):
+        a, b, c = self.launch(*self.members(3, *QUICK))
+        kill(a)
+        lose(b)
+        self.recover(c)
+        self.put(self.launch(b)[0], "other side")
+        kill(b, c)
+        a.launch()
+        self.recover(a)
+        self.put(a)
+        for member in b, c:
+            member.launch()
+        for member in b, c:
+            self.says(member, "move its directories away")
+        self.assertEqual((self.has(a), self.has(a, "other side")), (True, False))

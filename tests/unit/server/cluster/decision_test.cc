@@ -340,6 +340,48 @@ TEST_F(DecisionTest, AMemberThatHasYieldedFollowsOnlyAMajorityOfItsSide) {
   EXPECT_EQ(Next(), kRun);
 }
 
+TEST_F(DecisionTest, AStartingSideRemembersThatItsCopiesServeWithMoreEntries) {
+  *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
+  for (const uint64_t id : {2, 3}) *Answers(id).mutable_ancestry() = now_.own.ancestry();
+  for (const uint64_t id : {1, 2, 3, 4, 5}) {
+    joining::Standing& copy = Answers(id);
+    copy.set_has_leader(true);
+    copy.set_last_index(20);
+    *copy.mutable_ancestry() = AncestryOfLog({{{raft::Index(8), raft::Term(3)}}}, raft::Index(20));
+  }
+  EXPECT_TRUE(Decide(now_, survey_).yields);
+  EXPECT_THAT(Decide(now_, survey_).reason, ::testing::HasSubstr("ends with entry 20, and this one with entry 10"));
+  now_.own.set_last_index(21);
+  EXPECT_FALSE(Decide(now_, survey_).yields);
+}
+
+TEST_F(DecisionTest, AnOlderCopyOfAWitnessDoesNotEndTheWait) {
+  survey_.answers.reserve(4);
+  now_.own.mutable_voters()->Truncate(3);
+  *Answers(2).mutable_voters() = now_.own.voters();
+  joining::Standing& witness = Answers(4);
+  witness.set_name("n4");
+  witness.set_last_index(20);
+  *witness.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(20));
+  Remember(now_, survey_, Decide(now_, survey_), &now_.record);
+  DescribeRecord(now_.record, &now_.own);
+  ASSERT_TRUE(now_.own.is_set_back());
+
+  survey_.answers[0].set_is_set_back(true);
+  *Answers(3).mutable_voters() = now_.own.voters();
+  survey_.answers.back().set_last_index(9);
+  survey_.answers[0].set_last_index(9);
+  witness = Sound(4);
+  witness.set_name("n4");
+  witness.mutable_voters()->Truncate(3);
+  EXPECT_EQ(Next(), kWait);
+  EXPECT_THAT(FindWayOut(now_.own, survey_, "").value_or(WayOut()).advice, ::testing::HasSubstr("seen with entry 20"));
+  now_.own.set_witnessed_index(10);
+  EXPECT_EQ(Next(), kRun);
+  now_.own.set_has_yielded(true);
+  EXPECT_EQ(Next(), kWait);
+}
+
 TEST_F(DecisionTest, AMemberWaitsForTheCallOfALeaderThatItHasRefused) {
   now_.waited = 0;
   EXPECT_EQ(Next(), kRun);
