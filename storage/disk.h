@@ -66,6 +66,9 @@ class Disk {
   // To be called after a write below `path` has found no room (IsNoRoom). Frees some, or waits for it. True: the write
   // may be tried again; false: the error stands.
   virtual bool MakeRoom(const std::string& /*path*/) { return false; }
+  // To be called if a file of the state does not open, for a cause that an operator can mend. It may wait, and returns
+  // true if the file is to be opened again.
+  virtual bool AwaitMending(const std::string& /*error*/) { return false; }
 };
 
 // Creates `path` and what is missing above it, on the machine's own disk; each one's name is durable.

@@ -109,11 +109,30 @@ bool MemberDisk::MakeRoom(const std::string& path) {
     KEEL_LOG_WARN("the disk is full; releasing the reserve file so that a write can finish", {{"path", path}});
     return true;
   }
+  return Pause([&path] {
+    KEEL_LOG_WARN("the disk is full; the writes of this member wait until space is freed", {{"path", path}});
+  });
+}
+
+absl::Status MemberDisk::Insist(absl::FunctionRef<absl::Status()> save) {
+  ++insisting_;
+  absl::Status saved = save();
+  --insisting_;
+  return saved;
+}
+
+bool MemberDisk::AwaitMending(const std::string& error) {
+  return insisting_ > 0 && Pause([&error] {
+           KEEL_LOG_WARN("the state cannot be saved; it waits until the cause is mended", {{"error", error}});
+         });
+}
+
+bool MemberDisk::Pause(absl::FunctionRef<void()> tell) {
   absl::MutexLock lock(&mu_);
   const absl::Time now = Clock::Real().Now();
   if (!stopped_ && now - told_at_ > kTellInterval) {
     told_at_ = now;
-    KEEL_LOG_WARN("the disk is full; the writes of this member wait until space is freed", {{"path", path}});
+    tell();
   }
   AwaitFor(&mu_, absl::Condition(&stopped_), kPause);
   return !stopped_;

@@ -1,12 +1,14 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
@@ -34,11 +36,15 @@ class MemberDisk final : public Disk {
   absl::Status CheckStart();
   uint64_t BytesUntilLow() const;
 
+  // Runs `save`, whose failure would lose data. Until it returns, AwaitMending() waits.
+  absl::Status Insist(absl::FunctionRef<absl::Status()> save);
+
   // Makes the writes that wait for free space fail, now and later.
   void StopWaiting();
 
   uint64_t FreeBytes(const std::string& dir) const override;
   bool MakeRoom(const std::string& path) override;
+  bool AwaitMending(const std::string& error) override;
 
   absl::Status CreateDir(const std::string& path) override { return real_.CreateDir(path); }
   absl::StatusOr<std::vector<std::string>> List(const std::string& dir) const override { return real_.List(dir); }
@@ -58,9 +64,12 @@ class MemberDisk final : public Disk {
   std::vector<DiskReserve*> Reserves() const;
   // Returns the reserve on the file system of `path`, which is below the data directory.
   DiskReserve& ReserveFor(const std::string& path) const;
+  // Returns after a short pause, and false if the wait must end. `tell` logs the wait, and is called once a minute.
+  bool Pause(absl::FunctionRef<void()> tell);
 
   Disk& real_ = Disk::Real();
-  std::array<Part, 3> parts_;  // The data directory comes first.
+  std::array<Part, 3> parts_;       // The data directory comes first.
+  std::atomic<int> insisting_ = 0;  // So many calls of Insist() are under way.
 
   absl::Mutex mu_;
   bool stopped_ ABSL_GUARDED_BY(mu_) = false;

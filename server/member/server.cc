@@ -272,6 +272,7 @@ class ServerImpl final : public Server {
     absl::MutexLock lock(&stop_mu_);
     if (stopped_) return;
     stopped_ = true;
+    if (repairer_.has_value()) repairer_->SaveLastCopy();
     if (data_.data_dir != nullptr) data_.data_dir->disk().StopWaiting();
     for (; !stops_.empty(); stops_.pop_back()) stops_.back()();
     KEEL_LOG_INFO("stopped", {{"name", config_.name}});

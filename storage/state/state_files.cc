@@ -1,6 +1,7 @@
 #include "storage/state/state_files.h"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <limits>
 #include <system_error>
@@ -15,13 +16,25 @@ using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 
+// Recognises an error by the end of its text, because the status does not keep the errno.
+bool HasErrno(const IOStatus& status, int error) {
+  return status.IsIOError() && status.ToString().ends_with(std::generic_category().message(error));
+}
+
 // Converts every error that means a lack of space into RocksDB's NoSpace.
 IOStatus WithNoSpace(IOStatus status) {
-  if (status.ok() || status.IsNoSpace() || !status.IsIOError()) return status;
-  // Recognises EDQUOT by the end of the error text, because the status does not keep the errno.
-  const std::string text = status.ToString();
-  if (!text.ends_with(std::generic_category().message(EDQUOT))) return status;
-  return IOStatus::NoSpace(text);
+  return !status.IsNoSpace() && HasErrno(status, EDQUOT) ? IOStatus::NoSpace(status.ToString()) : std::move(status);
+}
+
+// Runs `open`, and retries it for as long as the disk awaits rights, descriptors or a writable mount.
+template <typename Open>
+IOStatus UntilMended(Disk& disk, const Open& open) {
+  IOStatus status = open();
+  const auto is_cause = [&status](int error) { return HasErrno(status, error); };
+  while (std::ranges::any_of(std::array{EACCES, EPERM, EMFILE, ENFILE, EROFS}, is_cause) &&
+         disk.AwaitMending(status.ToString()))
+    status = open();
+  return status;
 }
 
 // Runs `step`, and retries it after a full-disk error once space is freed. `step` must be idempotent.
@@ -90,11 +103,18 @@ IOStatus StateFiles::NewWritableFile(const std::string& path, const rocksdb::Fil
   }
   std::unique_ptr<rocksdb::FSWritableFile> created;
   const auto create = [&] {
-    return OnOwnVolume(path, [&] { return target()->NewWritableFile(path, options, &created, context); });
+    return UntilMended(disk_, [&] {
+      return OnOwnVolume(path, [&] { return target()->NewWritableFile(path, options, &created, context); });
+    });
   };
   IOStatus status = is_compacted ? WithNoSpace(create()) : Patiently(disk_, path, create);
   if (status.ok()) *file = std::make_unique<StateFile>(std::move(created), is_compacted ? nullptr : &disk_, path);
   return status;
+}
+
+IOStatus StateFiles::NewRandomAccessFile(const std::string& path, const rocksdb::FileOptions& options,
+                                         std::unique_ptr<rocksdb::FSRandomAccessFile>* file, IODebugContext* context) {
+  return UntilMended(disk_, [&] { return target()->NewRandomAccessFile(path, options, file, context); });
 }
 
 IOStatus StateFiles::CreateDir(const std::string& path, const IOOptions& options, IODebugContext* context) {

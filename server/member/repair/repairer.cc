@@ -25,6 +25,11 @@ constexpr int kRestPerScrub = 10;
 constexpr int kTimeoutsBetweenAttempts = 2;
 constexpr absl::Duration kTimeForTurn = absl::Seconds(3);  // Members that ask at once need a few surveys to agree.
 
+constexpr char kLogIsGoneText[] =
+    "found damage: the log is gone, and this process may hold the only copy of the latest writes; it saves them in its "
+    "state, so do not kill it while it waits for disk space or another cause, and is then repaired once the others can "
+    "do without it";
+
 const char* DamageText(bool lacks_state, bool is_last_copy) {
   if (lacks_state) {
     return "the state of this member is missing; unless a peer can replace it, mount it, or copy the keys out with "
@@ -173,8 +178,25 @@ void Repairer::WatchFiles() {
   absence_ = lacks_state ? state : log;
   member_->rollback->set_lacks_files(lacks_log || lacks_state || is_halted_);
   // The repair may have to wait for long, and only the state can keep the writes until then. The next look tries again.
-  if (lacks_files_ && !lacks_state) data_.store->Flush().IgnoreError();
+  if (lacks_files_ && !lacks_state) {
+    if (!std::exchange(has_logged_damage_, true))
+      KEEL_LOG_ERROR(kLogIsGoneText, {{"damage", std::string(log.message())}});
+    SaveState().IgnoreError();
+  }
   if (!lacks_files_ && Damage().ok()) has_logged_damage_ = has_followed_ = false;
+}
+
+absl::Status Repairer::SaveState() const {
+  return data_.data_dir->disk().Insist([this] { return data_.store->Flush(); });
+}
+
+void Repairer::SaveLastCopy() const {
+  if (!absl::IsDataLoss(data_.log->CheckFilesExist()) || absl::IsDataLoss(data_.store->CheckFilesExist())) return;
+  KEEL_LOG_WARN(
+      "the log is gone, so this member stops only after it has saved its state; if that waits, free disk space or mend "
+      "the cause, because a second signal loses the writes that only this process holds");
+  if (const absl::Status saved = SaveState(); !saved.ok())
+    KEEL_LOG_ERROR("cannot save the state, so this member loses its latest writes", {{"error", saved}});
 }
 
 void Repairer::RecordPeers() {

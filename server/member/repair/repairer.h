@@ -39,6 +39,10 @@ class Repairer {
   // Idempotent. Only one thread may call it at a time.
   void Stop();
 
+  // Flushes the state if the log is gone. It waits for disk space, rights and descriptors, so call it before
+  // MemberDisk::StopWaiting().
+  void SaveLastCopy() const;
+
   // Handles the permanent failure of a component. Damage leads to a repair, and any other error stops the member.
   void OnFailure(const absl::Status& why);
   // Stops the member and blocks later starts. Called when a peer shows that the data directory is an outdated copy.
@@ -67,6 +71,7 @@ class Repairer {
  private:
   absl::Status Damage() const;
   absl::Status NoteDamage() const;
+  absl::Status SaveState() const;
   void AddMetrics();
   absl::Duration Step();
   void RecordPeers();

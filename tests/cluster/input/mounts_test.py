@@ -1,6 +1,7 @@
 """Members in mount namespaces of their own."""
 
 import contextlib
+import glob
 import itertools
 import os
 import re
@@ -25,6 +26,8 @@ from harness import (
     serving,
     write,
 )
+
+WITHOUT_PRIVILEGES = "unshare", "--map-user=1"  # Not even root may then ignore the modes of its files.
 
 
 def among_mounts_of(process):
@@ -79,6 +82,56 @@ class Mounts(Case):
         eventually(lambda: re.search("the member is waiting.*No space left", server.log()))
         os.remove(f"/proc/{server.process.pid}/cwd/full/filler")
         eventually(lambda: server.ctl("get", "a").text == "a\n1\n")
+
+    def stop_without_log(self, server, awaited, mend):
+        """Deletes the log of a member that cannot flush, asks it to stop, and only then calls mend()."""
+        for segment in glob.glob(f"/proc/{server.process.pid}/cwd/{server.settings['data-dir']}/log/*.log"):
+            os.remove(segment)
+        eventually(lambda: "the log is gone" in server.log() and awaited in server.log())
+        server.process.terminate()
+        eventually(lambda: "stops only after it has saved its state" in server.log())
+        mend()
+        server.process.wait(120)
+
+    def assert_keeps_write(self, server, *wrapper):
+        server.launch(*wrapper)
+        server.set(eventually(lambda: re.search(r"--accept-data-loss=[\w-]+", server.log()))[0])
+        server.kill()
+        self.assertTrue(server.start(*wrapper), server.log())
+        self.assertEqual(server.ctl("get", "a").text, "a\n1\n")
+
+    def test_a_member_whose_log_is_deleted_from_a_full_disk_stops_only_with_its_writes_saved(self):
+        os.mkdir("full")
+        server, host = Server(self, "--data-dir=full/data"), self.host("-t tmpfs -o size=300m none full")
+        self.assertTrue(server.start(*host), server.log())
+        server.do("put", "a", "1")
+        server.pause()
+        must(*host, "sh", "-c", "truncate -s 0 full/data/RESERVE && ! cat /dev/zero > full/filler")
+        server.resume()
+        self.stop_without_log(server, "wait until space is freed", lambda: must(*host, "rm", "full/filler"))
+        self.assert_keeps_write(server, *host)
+
+    def test_a_member_whose_log_is_deleted_awaits_the_right_to_save_its_state(self):
+        server = Server(self)
+        self.assertTrue(server.start(*WITHOUT_PRIVILEGES), server.log())
+        server.do("put", "a", "1")
+        (generation,) = glob.glob(f"{server.name}/state/gen-*")
+        os.chmod(generation, 0o500)
+        self.stop_without_log(server, "Permission denied", lambda: os.chmod(generation, 0o700))
+        self.assert_keeps_write(server)
+
+    def test_check_names_each_file_without_which_a_start_waits(self):
+        server = self.started()
+        server.stop()
+        check = (*WITHOUT_PRIVILEGES, *server.argv(), "--check")
+        os.makedirs(f"{server.name}/state/incoming", exist_ok=True)
+        for name in "VOTE", "APPLIED", "FOUNDING", "log", "state/gen-1", "state/incoming":
+            path = f"{server.name}/{name}"
+            os.chmod(path, 0o500)
+            self.assertRegex(run(*check).text, name + ".*Permission denied")
+            os.chmod(path, 0o700)
+        os.mkdir("archive", 0o500)
+        self.assertRegex(run(*check, "--archive-dir=archive").text, "(?s)nothing speaks against.*archive nothing")
 
     def test_a_drill_and_its_check_take_a_read_only_snapshot(self):
         server = self.started()
