@@ -37,6 +37,8 @@ absl::Status CheckLogLink(const std::string& data_dir, const std::string& wal_di
   if (ResolvedDir(data_dir).string().starts_with(ResolvedDir(wal_dir).string())) {
     return refused("contains the data directory; give the log a directory of its own");
   }
+  if (!has_run && ResolvedDir(wal_dir).string().starts_with(ResolvedDir(data_dir + "/state").string()))
+    return refused("lies in the folder of the state, which a repair replaces; give the log a directory of its own");
   if (HoldsFiles(data_dir + "/log")) {
     // In a copy of the directory, the link leads to the log of the original.
     if (std::error_code ignored; std::filesystem::is_symlink(data_dir + "/log", ignored) && HoldsFiles(wal_dir)) {

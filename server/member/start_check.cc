@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/links.h"
+#include "base/log.h"
 #include "base/processors.h"
 #include "base/status_macros.h"
 #include "server/cluster/healing/decision.h"
@@ -30,6 +31,7 @@
 #include "server/transport/http/client_listener.h"
 #include "server/transport/net/listen_socket.h"
 #include "storage/data_dir.h"
+#include "storage/data_files.h"
 #include "storage/log/log_format.h"
 #include "storage/log_link.h"
 #include "storage/state/current_files.h"
@@ -70,6 +72,32 @@ absl::Status CheckPaths(const Config& config) {
   return CheckWritable("--audit-log", config.audit_log, /*is_directory=*/false,
                        /*makes_parents=*/std::filesystem::path(config.audit_log).parent_path() / "" ==
                            std::filesystem::path(config.data_dir) / "");
+}
+
+// A member that cannot write to one of these waits at its start. They get another owner when root has run keeld.
+absl::Status CheckOwnFiles(const Config& config) {
+  const std::filesystem::path dir(config.data_dir);
+  std::vector<std::filesystem::path> paths;
+  for (const char* const name : {storage::kVoteName, storage::kAppliedName, storage::kFoundingName, "log", "state"})
+    paths.push_back(dir / name);
+  std::error_code error;
+  for (std::filesystem::directory_iterator part(dir / "state", error); part != end(part); part.increment(error)) {
+    const std::string name = part->path().filename();
+    if (name == "incoming" || name.starts_with("gen-")) paths.push_back(part->path());
+  }
+  for (const std::filesystem::path& path : paths) {
+    if (access(path.c_str(), R_OK | W_OK) != 0 && errno != ENOENT)
+      return storage::ErrnoStatus(errno, absl::StrCat("--data-dir=", config.data_dir, ": write to ", path.string()));
+  }
+  return absl::OkStatus();
+}
+
+// The archive may be mounted late, so it stops no start.
+void WarnOfUnwritableArchive(const Config& config) {
+  if (config.archive_dir.starts_with("s3://")) return;
+  const absl::Status writable =
+      CheckWritable("--archive-dir", config.archive_dir, /*is_directory=*/true, /*makes_parents=*/true);
+  if (!writable.ok()) KEEL_LOG_WARN("the member would serve, but archive nothing", {{"error", writable}});
 }
 
 bool Collide(const Url& a, const Url& b) {
@@ -170,6 +198,7 @@ absl::Status CheckStart(Config config) {
   KEEL_ASSIGN_OR_RETURN(const std::optional<storage::MemberIdentity> identity, IdentityAtStart(config));
   KEEL_RETURN_IF_ERROR(CheckPaths(config));
   WarnOfUnusableRestore(config);
+  WarnOfUnwritableArchive(config);
   KEEL_RETURN_IF_ERROR(
       storage::CheckLogLink(config.data_dir, config.wal_dir, identity.has_value() && identity->starts > 0));
   KEEL_RETURN_IF_ERROR(CheckPorts(config));
@@ -179,6 +208,7 @@ absl::Status CheckStart(Config config) {
     KEEL_RETURN_IF_ERROR(CheckFoundersDiffer(config));
     return CheckFirstStart(config);
   }
+  KEEL_RETURN_IF_ERROR(CheckOwnFiles(config));
   KEEL_RETURN_IF_ERROR(storage::CheckLogFormat(config.data_dir + "/log"));
   if (storage::CanRepairCurrentFiles(config.data_dir + "/state")) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(storage::CheckStateFormat(config.data_dir + "/state"));

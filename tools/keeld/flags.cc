@@ -174,6 +174,24 @@ bool IsSuggestionOfMemberAdd(const Flag& flag, const Environment& environment) {
          (flag.name == "listen-peer-urls" || flag.name == "listen-client-urls" || flag.name == "advertise-client-urls");
 }
 
+// Returns an unknown key or variable in the form of a flag's name.
+std::string SpelledAsFlag(const std::string& key) {
+  const std::string spelled = absl::StrReplaceAll(absl::AsciiStrToLower(key), {{"_", "-"}});
+  return spelled.starts_with("etcd-") || spelled.starts_with("keel-") ? spelled.substr(spelled.find('-') + 1) : spelled;
+}
+
+// Returns the setting that `spelled` is a typo of, or an empty string. A typo counts only if it puts data at risk,
+// because the name may be one of another version of etcd.
+std::string RiskySettingNear(const std::string& spelled) {
+  for (const char* const name :
+       {"data-dir", "wal-dir", "archive-dir", "archive-command", "archive-retention", "archive-recipient",
+        "encryption-key-file", "initial-cluster", "initial-cluster-state", "restore-from"}) {
+    if (TypingErrors(spelled, name) <= 2 || spelled == absl::StrCat(name, "ectory") || spelled + "-file" == name)
+      return name;
+  }
+  return "";
+}
+
 absl::Status ApplyEnvironment(const Environment& environment, const std::vector<Given>& given, CommandLine* line) {
   std::set<std::string> known = {"ETCD_UNSUPPORTED_ARCH", "ETCD_CLIENT_DEBUG", "ETCD_VERIFY"};
   for (const Flag& flag : FlagTable()) {
@@ -202,9 +220,15 @@ absl::Status ApplyEnvironment(const Environment& environment, const std::vector<
     }
   }
   for (const auto& [name, value] : environment) {
-    if (absl::StartsWith(name, kEnvironmentPrefix) && known.count(name) == 0) {
-      line->warnings.push_back(absl::StrCat("unrecognized environment variable: ", name));
-    }
+    const bool is_unknown = absl::StartsWith(name, kEnvironmentPrefix) && known.count(name) == 0;
+    if (is_unknown) line->warnings.push_back(absl::StrCat("unrecognized environment variable: ", name));
+    if (line->action != CommandLine::Action::kCheck || !(is_unknown || name.starts_with("KEEL_"))) continue;
+    // A script may pass a variable of its own on as a flag.
+    const std::string meant = RiskySettingNear(SpelledAsFlag(name));
+    if (!meant.empty() && !environment.contains(EnvironmentName(meant)) &&
+        std::ranges::none_of(given, [&meant](const Given& each) { return each.flag->name == meant; }))
+      return absl::FailedPreconditionError(
+          absl::StrCat("a start would ignore ", name, "; write ", EnvironmentName(meant)));
   }
   return absl::OkStatus();
 }
@@ -222,18 +246,10 @@ std::string ConfigFilePath(const std::vector<Given>& given, const Environment& e
   return std::string(Unwrap(path));
 }
 
-// Returns the setting that an unknown key stands for, or an empty string. A typo counts only if it puts data at risk,
-// because the key may be one of another version of etcd.
+// Returns the setting that an unknown key stands for, or an empty string.
 std::string MeantSetting(const std::string& key) {
-  std::string spelled = absl::StrReplaceAll(absl::AsciiStrToLower(key), {{"_", "-"}});
-  if (spelled.starts_with("etcd-")) spelled.erase(0, spelled.find('-') + 1);
-  if (spelled != "config-file" && FindFlag(spelled) != nullptr) return spelled;
-  for (const char* const name :
-       {"data-dir", "wal-dir", "archive-dir", "archive-command", "archive-retention", "archive-recipient",
-        "encryption-key-file", "initial-cluster", "initial-cluster-state", "restore-from"}) {
-    if (TypingErrors(spelled, name) <= 2 || spelled == absl::StrCat(name, "ectory")) return name;
-  }
-  return "";
+  const std::string spelled = SpelledAsFlag(key);
+  return spelled != "config-file" && FindFlag(spelled) != nullptr ? spelled : RiskySettingNear(spelled);
 }
 
 absl::Status ApplyFile(const std::string& path, CommandLine* line) {

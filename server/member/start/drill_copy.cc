@@ -141,6 +141,11 @@ absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
   if (files.empty())
     return absl::FailedPreconditionError(absl::StrCat("data directory ", source, " holds no member for --drill"));
 
+  if (const std::string given = GivenCacheFolder().value_or(kCacheParent);
+      RealDir(given).starts_with(RealDir(source))) {
+    return absl::FailedPreconditionError(absl::StrCat("--drill only reads --data-dir, but would make its copy in ",
+                                                      given, "; set CACHE_DIRECTORY to a folder elsewhere"));
+  }
   const absl::StatusOr<std::string> cache = CacheFolder(/*creates=*/true);
   if (!cache.ok()) {
     return absl::FailedPreconditionError(absl::StrCat("--drill has no place for its copy: ", cache.status().message(),

@@ -81,7 +81,7 @@ class Start(Case):
         for flag in (
             "--audit-log=missing/audit", "--audit-log=.", "--log-outputs=file/log", "--data-dir=file", "--wal-dir=file",
             "--listen-metrics-urls=http://localhost:{client}", "--listen-client-urls=" + running.url,
-            "--listen-client-urls=unix://missing/socket",
+            "--listen-client-urls=unix://missing/socket", "--wal-dir={name}/state/incoming",
         ):
             server = Server(self, flag)
             self.assertEqual(run(*server.argv(), "--check").returncode, 1, flag)
@@ -94,6 +94,12 @@ class Start(Case):
         text = run(server.argv()[0], "--config-file=keel.yaml", "--archive-retention=0", "--check").text
         for warning in "archive-retention is set more than once", "scrub-interval is only 24ns", "bytes is only 8", "--archive-retention is ignored":
             self.assertIn(warning, text)
+
+    def test_check_refuses_a_mistyped_variable_that_puts_data_at_risk(self):
+        check = (*Server(self).argv(), "--check")
+        for name in "ETCD_ARCHIVE_RETENSION", "KEEL_ARCHIVE_RETENTION":
+            self.assertIn(f"would ignore {name}; write ETCD_ARCHIVE_RETENTION", run(*check, env={name: "0"}).text)
+        must(*check, env={"KEEL_DATA_DIR": "passed on as a flag", "KEEL_METRICS": "1", "ETCD_VERSION": "3"})
 
     def test_a_tiny_limit_on_requests_holds_only_clients_back(self):
         self.assertIn("request is too large", Server(self).up("--max-request-bytes=10").ctl("put", "key", "value").text)

@@ -27,6 +27,12 @@ class DrillTest(OutageCase):
         self.assertEqual(drill.process.wait(120), 1)
         return drill.log().splitlines()[-1]
 
+    def test_a_drill_makes_its_copy_nowhere_in_the_original(self):
+        (a,) = self.launch(*self.static(1))
+        a.stop()
+        os.symlink(f"{a.name}/state", "cache")
+        self.assertIn("would make its copy in", self.refusal(a.name))
+
     def test_a_flag_that_is_left_over_from_a_rehearsal_takes_no_real_client(self):
         (a,) = self.launch(*self.static(1))
         a.do("snapshot", "save", "backup")

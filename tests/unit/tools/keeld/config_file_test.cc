@@ -120,6 +120,7 @@ TEST(ConfigFileTest, ATypoThatPutsDataAtRiskIsRefused) {
     return std::string(ParseCommandLine({"--config-file", path, "--check"}, {}).status().message());
   };
   EXPECT_THAT(check("datadir: /var/lib/keel\n"), HasSubstr("would ignore datadir; write data-dir"));
+  EXPECT_THAT(check("encryption-key: k\n"), HasSubstr("write encryption-key-file"));
   EXPECT_THAT(check("archive-retension: 168h\n"), HasSubstr("write archive-retention"));
   EXPECT_THAT(check("wal-directory: /mnt/log\n"), HasSubstr("write wal-dir"));
   EXPECT_THAT(check("ETCD_DATA_DIR: /var/lib/keel\n"), HasSubstr("write data-dir"));
