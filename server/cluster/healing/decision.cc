@@ -10,6 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "server/cluster/founding/founder.h"
+#include "server/cluster/healing/known_urls.h"
 #include "server/cluster/healing/naming.h"
 #include "server/cluster/healing/other_cluster.h"
 #include "server/cluster/healing/restore_advice.h"
@@ -314,10 +315,13 @@ class StartRules {
   }
   // Returns true if this side of a fork may be a majority, which has taken writes since the operator's consent.
   bool CouldHaveGoneOn() const {
-    const auto on_this_side = absl::c_count_if(own_.voters(), [this](uint64_t id) {
-      // A member and its copy can be on different sides.
-      return std::ranges::count(fellows_.all(), id, &Standing::member_id) > 0 ||
-             FindAnswer([id](const Standing& other) { return other.member_id() == id; }) == nullptr;
+    const std::set<std::string> left = FormerUrls(own_);
+    const auto on_this_side = absl::c_count_if(own_.voters(), [&](uint64_t id) {
+      // A member and its copy can be on different sides, and one that runs where the member has left is such a copy.
+      const auto is_it = [&](const Standing& other) {
+        return other.member_id() == id && absl::c_find_first_of(other.peer_urls(), left) == other.peer_urls().end();
+      };
+      return std::ranges::count(fellows_.all(), id, &Standing::member_id) > 0 || FindAnswer(is_it) == nullptr;
     });
     return 2 * on_this_side > own_.voters_size();
   }
@@ -675,6 +679,8 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   }
   if (decision.yields) record->set_has_yielded(true);
   RememberOtherCluster(situation, survey, record);
+  // The start that follows must find the same peers, which the member may know only as callers.
+  if (!own.waits() && decision.step != kRun) RememberPeers(survey, record);
   // An overruled flag must not fire later either.
   if (situation.flags.forces && decision.step == kRefuse && HasState(own)) record->set_was_forced(true);
   if (decision.step == kMarkCopy) record->set_is_copy(true);

@@ -131,6 +131,10 @@ void RememberOtherCluster(const Situation& now, const Survey& survey, joining::R
   if (!HasState(now.own) || ServingCluster(now, survey) == 0) return;
   if (now.flags.Accept(TokenAgainstOtherCluster(now))) EndOutage(record);
   record->set_stopped_at(now.flags.place);
+  RememberPeers(survey, record);
+}
+
+void RememberPeers(const Survey& survey, joining::Record* record) {
   record->clear_stopped_for();
   for (const joining::Standing& other : survey.answers) record->mutable_stopped_for()->MergeFrom(other.peer_urls());
 }

@@ -18,4 +18,7 @@ void RememberOtherCluster(const Situation& now, const Survey& survey, joining::R
 // Returns a peer with the data of another cluster, or null.
 const joining::Standing* HolderOfOtherData(const joining::Standing& own, const Survey& survey);
 
+// Notes the URLs of all answers in Record.stopped_for.
+void RememberPeers(const Survey& survey, joining::Record* record);
+
 }  // namespace keel::server

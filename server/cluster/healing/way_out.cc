@@ -198,6 +198,11 @@ bool HasContestedSides(const joining::Standing& member) {
   return member.archive_is_contested() && member.archive_has_later_history();
 }
 
+bool MayWaitForArchive(const joining::Standing& member) {
+  return (member.is_set_back() || member.is_superseded()) &&
+         (member.archive_has_later_history() || member.archived_index() > member.last_index());
+}
+
 void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string& token_file, WayOut* way) {
   const std::vector<std::string> absent = AbsentMembers(fellows);
   if (const std::vector<std::string> remedies = Remedies(fellows, survey, absent); !remedies.empty()) {
@@ -206,6 +211,14 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     way->advice = absl::StrCat(absl::StrJoin(remedies, ", and "),
                                is_left_behind ? " to go on with that data. If that is impossible or unwanted, "
                                               : ", which loses nothing. If that is impossible, ");
+  }
+  if (fellows.Newest(MayWaitForArchive) != nullptr) {
+    absl::StrAppend(
+        &way->advice, way->advice.empty() ? "if" : "and",
+        " only a rehearsal or a start without the volumes has written the archive's later files, stop that, "
+        "and start the members once without --archive-dir and any --archive-recipient, which gives its "
+        "writes up. If the cluster has moved, start it at its new place, and disable these members. "
+        "Otherwise ");
   }
   const auto has_open_state = [](const joining::Standing& each) {
     return !each.waits() && each.state() == joining::Standing::MISSING && each.membership_index() > 0;
@@ -290,11 +303,6 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   way->token.clear();
 }
 
-bool MayWaitForArchive(const joining::Standing& member) {
-  return (member.is_set_back() || member.is_superseded()) &&
-         (member.archive_has_later_history() || member.archived_index() > member.last_index());
-}
-
 std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
   const Fellows fellows(own, survey);
   std::set<std::string> names;
@@ -350,13 +358,6 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
                                   : "");
   } else {
     WeighLosses(fellows, survey, token_file, &way);
-    if (fellows.Newest(MayWaitForArchive) != nullptr) {
-      way.advice =
-          "if only a rehearsal or a start without the volumes has written the archive's later files, stop that, and "
-          "start the members once without --archive-dir and any --archive-recipient, which gives its writes up. If the "
-          "cluster has moved, start it at its new place, and disable these members. Otherwise " +
-          way.advice;
-    }
     if (!way.former_member.empty()) {
       way.step = WayOut::Step::kRestore;
       way.token.clear();

@@ -400,3 +400,27 @@ class TwoSidesTest(OutageCase):
         for member in b, c:
             self.says(member, "move its directories away")
         self.assertEqual((self.has(a), self.has(a, "other side")), (True, False))
+
+    def test_a_member_keeps_waiting_for_a_side_that_it_knows_only_as_callers(self):
+        a, b, c = self.launch(*self.static(3))
+        for member in a, b:
+            member.stop()
+        moved = self.static(3)[:2]
+        for original, clone in zip((a, b), moved):
+            shutil.copytree(original.name, clone.name)
+            clone.set("--initial-cluster-state=existing", f"--name={original.name}")
+        self.launch(*moved)
+        self.wait(lambda: all(clone.peer_url in c.ctl("member", "list").text for clone in moved))
+        c.set("--initial-cluster=" + ",".join(f"{each.settings['name']}={each.peer_url}" for each in (*moved, c)))
+        self.put(c)
+        c.stop()
+        kill(*moved)
+        self.put(self.launch(a, b)[0], "other side")
+        c.launch()
+        token = self.advice(r"is up, but serves nobody.*choose the side to keep.*(--accept-data-loss=\S+)", a, b, c)[1]
+        kill(a, b)
+        self.says(c, "has stopped for another side")
+        self.launch(a, b)
+        c.stop()
+        c.set(token)
+        self.assertTrue(self.has(*self.launch(c), "other side"))

@@ -357,23 +357,23 @@ TEST_F(DecisionTest, AStartingSideRemembersThatItsCopiesServeWithMoreEntries) {
 
 TEST_F(DecisionTest, AnOlderCopyOfAWitnessDoesNotEndTheWait) {
   survey_.answers.reserve(4);
-  now_.own.mutable_voters()->Truncate(3);
-  *Answers(2).mutable_voters() = now_.own.voters();
+  for (const uint64_t id : {2, 3}) Answers(id);
   joining::Standing& witness = Answers(4);
   witness.set_name("n4");
-  witness.set_last_index(20);
+  witness.set_state(joining::Standing::UNREADABLE);
+  witness.set_waits(true);
   *witness.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(20));
   Remember(now_, survey_, Decide(now_, survey_), &now_.record);
   DescribeRecord(now_.record, &now_.own);
   ASSERT_TRUE(now_.own.is_set_back());
 
-  survey_.answers[0].set_is_set_back(true);
-  *Answers(3).mutable_voters() = now_.own.voters();
-  survey_.answers.back().set_last_index(9);
-  survey_.answers[0].set_last_index(9);
   witness = Sound(4);
   witness.set_name("n4");
-  witness.mutable_voters()->Truncate(3);
+  Answers(5);
+  for (joining::Standing& other : survey_.answers) {
+    other.set_last_index(9);
+    other.set_is_set_back(&other != &witness);
+  }
   EXPECT_EQ(Next(), kWait);
   EXPECT_THAT(FindWayOut(now_.own, survey_, "").value_or(WayOut()).advice, ::testing::HasSubstr("seen with entry 20"));
   now_.own.set_witnessed_index(10);
