@@ -76,10 +76,17 @@ class PosixFile final : public DiskFile {
   bool IsGoneFrom(const std::string& path, uint64_t bytes) const override {
     struct statx named;
     struct statx own;
-    if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_SIZE, &named) != 0) return errno == ENOENT || errno == ENOTDIR;
+    if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_SIZE, &named) != 0)
+      return errno == ENOENT || errno == ENOTDIR || IsErased(bytes);
     if (::statx(fd_, "", AT_EMPTY_PATH, STATX_INO, &own) != 0) return false;
     return named.stx_ino != own.stx_ino || named.stx_dev_major != own.stx_dev_major ||
            named.stx_dev_minor != own.stx_dev_minor || named.stx_size < bytes;
+  }
+
+  bool IsErased(uint64_t bytes) const override {
+    struct statx own;
+    return ::statx(fd_, "", AT_EMPTY_PATH, STATX_NLINK | STATX_SIZE, &own) == 0 &&
+           (own.stx_nlink == 0 || own.stx_size < bytes);
   }
 
  private:

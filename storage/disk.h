@@ -40,6 +40,8 @@ class DiskFile {
   virtual void DropCache() {}
   // Returns true if `path` is known to name no file, another one than this, or one of less than `bytes`.
   virtual bool IsGoneFrom(const std::string& /*path*/, uint64_t /*bytes*/) const { return false; }
+  // Returns true if no name at all leads to this file, or it has fewer than `bytes`. A mount that hides it is no cause.
+  virtual bool IsErased(uint64_t /*bytes*/) const { return false; }
 };
 
 // Thread-safe.

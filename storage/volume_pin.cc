@@ -62,6 +62,17 @@ absl::Status VolumePin::Check(const std::string& path) {
   return absl::OkStatus();
 }
 
+bool VolumePin::IsHidden(const std::string& folder) const {
+  for (const auto& [dir, fd] : parts_) {
+    struct stat named{};
+    struct stat pinned{};
+    if (dir != prefix_ + folder || ::fstat(fd, &pinned) != 0 || pinned.st_nlink == 0) continue;
+    if (::stat(dir.c_str(), &named) != 0) return errno == ENOENT;
+    return named.st_dev != pinned.st_dev || named.st_ino != pinned.st_ino;
+  }
+  return false;
+}
+
 absl::StatusOr<std::unique_ptr<DiskFile>> VolumePin::OpenOrCreate(const std::string& path) {
   KEEL_RETURN_IF_ERROR(Check(path));
   auto opened = Disk::Real().Open(path);

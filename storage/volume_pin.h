@@ -25,6 +25,8 @@ class VolumePin {
   // file is changed by name. A part that is merely gone passes, because the member may hold the last copy of its data.
   // A file of the state does not depend on the log's directory.
   static absl::Status Check(const std::string& path);
+  // Returns true if the pinned `folder` still exists, but its name leads elsewhere or nowhere.
+  bool IsHidden(const std::string& folder) const;
   // Opens a file to overwrite it in place, unless Check() fails.
   static absl::StatusOr<std::unique_ptr<DiskFile>> OpenOrCreate(const std::string& path);
 

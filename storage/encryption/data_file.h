@@ -37,6 +37,7 @@ class DataFile final : public DiskFile {
   void Expect(Writes writes) override { stored_->Expect(writes); }
   void DropCache() override { stored_->DropCache(); }
   bool IsGoneFrom(const std::string& path, uint64_t bytes) const override { return stored_->IsGoneFrom(path, bytes); }
+  bool IsErased(uint64_t bytes) const override { return stored_->IsErased(bytes); }
 
   bool is_encrypted() const { return key_.has_value(); }
   // Returns true if a new file would have another master key, or differ in having one.

@@ -174,14 +174,22 @@ class RaftLogImpl final : public RaftLog {
     return !segment->file->IsGoneFrom(segment->path, capacity) || newest().first != segment;
   }
 
+  bool IsErased() const override {
+    const auto check = [](const Segment& segment, uint64_t end) {
+      return segment.file->IsErased(end) ? absl::DataLossError(segment.path) : absl::OkStatus();
+    };
+    return !CheckSegments(check).ok();
+  }
+
   absl::Status CheckFilesExist() const override {
     if (!KeepsAppends())
       return absl::DataLossError(absl::StrCat("the newest segment in ", options_.dir, " is missing, replaced or cut"));
     std::lock_guard<std::mutex> lock(check_mu_);
     auto newest = checked_;
-    const absl::Status status = CheckSegments([&](const Segment& segment, uint64_t) {
+    const absl::Status status = CheckSegments([&](const Segment& segment, uint64_t end) {
       const absl::Status opened = disk_.Open(segment.path).status();
-      if (absl::IsNotFound(opened)) return absl::DataLossError(absl::StrCat(segment.path, " is missing"));
+      if (absl::IsNotFound(opened) || (!opened.ok() && segment.file->IsErased(end)))
+        return absl::DataLossError(absl::StrCat(segment.path, " is missing"));
       KEEL_RETURN_IF_ERROR(opened);
       // Appends go on behind the hole that such a copy leaves.
       if (segment.header.sequence == checked_.first) KEEL_RETURN_IF_ERROR(CheckHasRecordAt(segment, checked_.second));

@@ -100,6 +100,8 @@ class RaftLog : public raft::StableStore {
   // Returns false if the segment that takes the appends has been deleted, replaced or cut. Such a file still takes
   // writes and syncs, but the next start would not find them. Thread-safe.
   virtual bool KeepsAppends() const = 0;
+  // Returns true if a segment has been deleted or cut, and not merely moved or hidden by a mount. Thread-safe.
+  virtual bool IsErased() const = 0;
   // The first damage that Read() or Scrub() has met, or OK. Thread-safe.
   virtual absl::Status damage() const = 0;
 };

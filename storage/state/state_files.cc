@@ -26,12 +26,14 @@ IOStatus WithNoSpace(IOStatus status) {
   return !status.IsNoSpace() && HasErrno(status, EDQUOT) ? IOStatus::NoSpace(status.ToString()) : std::move(status);
 }
 
-// Runs `open`, and retries it for as long as the disk awaits rights, descriptors or a writable mount.
+// Runs `open`, and retries it for as long as the disk awaits rights, descriptors, or the file's own, writable volume.
 template <typename Open>
-IOStatus UntilMended(Disk& disk, const Open& open) {
+IOStatus UntilMended(Disk& disk, const std::string& path, const Open& open) {
   IOStatus status = open();
   const auto is_cause = [&status](int error) { return HasErrno(status, error); };
-  while (std::ranges::any_of(std::array{EACCES, EPERM, EMFILE, ENFILE, EROFS}, is_cause) &&
+  while (!status.ok() &&
+         (std::ranges::any_of(std::array{EACCES, EPERM, EMFILE, ENFILE, EROFS}, is_cause) ||
+          !VolumePin::Check(path).ok()) &&
          disk.AwaitMending(status.ToString()))
     status = open();
   return status;
@@ -103,7 +105,7 @@ IOStatus StateFiles::NewWritableFile(const std::string& path, const rocksdb::Fil
   }
   std::unique_ptr<rocksdb::FSWritableFile> created;
   const auto create = [&] {
-    return UntilMended(disk_, [&] {
+    return UntilMended(disk_, path, [&] {
       return OnOwnVolume(path, [&] { return target()->NewWritableFile(path, options, &created, context); });
     });
   };
@@ -114,7 +116,7 @@ IOStatus StateFiles::NewWritableFile(const std::string& path, const rocksdb::Fil
 
 IOStatus StateFiles::NewRandomAccessFile(const std::string& path, const rocksdb::FileOptions& options,
                                          std::unique_ptr<rocksdb::FSRandomAccessFile>* file, IODebugContext* context) {
-  return UntilMended(disk_, [&] { return target()->NewRandomAccessFile(path, options, file, context); });
+  return UntilMended(disk_, path, [&] { return target()->NewRandomAccessFile(path, options, file, context); });
 }
 
 IOStatus StateFiles::CreateDir(const std::string& path, const IOOptions& options, IODebugContext* context) {

@@ -191,10 +191,16 @@ absl::Status Repairer::SaveState() const {
 }
 
 void Repairer::SaveLastCopy() const {
-  if (!absl::IsDataLoss(data_.log->CheckFilesExist()) || absl::IsDataLoss(data_.store->CheckFilesExist())) return;
+  if (!absl::IsDataLoss(data_.log->CheckFilesExist()) ||
+      data_.store->durable_applied().index >= data_.store->applied().index)
+    return;
+  const auto is_hidden = [this] { return data_.volume_pin->IsHidden("state"); };
+  // A log that is merely hidden keeps its writes, and a state that has lost files cannot.
+  if (is_hidden() ? !data_.log->IsErased() : absl::IsDataLoss(data_.store->CheckFilesExist())) return;
   KEEL_LOG_WARN(
-      "the log is gone, so this member stops only after it has saved its state; if that waits, free disk space or mend "
-      "the cause, because a second signal loses the writes that only this process holds");
+      "the log is gone, so this member stops only after it has saved its state; if that waits, free disk space, mend "
+      "the rights or bring its volume back, because a second signal loses the writes that only this process holds");
+  while (is_hidden()) absl::SleepFor(kRepairPoll);
   if (const absl::Status saved = SaveState(); !saved.ok())
     KEEL_LOG_ERROR("cannot save the state, so this member loses its latest writes", {{"error", saved}});
 }
