@@ -168,6 +168,14 @@ absl::Status FoundData::LookAtFiles(const std::optional<VolumeNote>& note) {
   found_.own.set_member_id(identity->member_id);
   found_.own.set_directory_id(identity->directory_id);
   KEEL_ASSIGN_OR_RETURN(*found_.own.mutable_ancestry(), ReadAppliedFile(config_.data_dir, *identity));
+  const auto wait_for_volume = [&] {
+    found_.has_had_data = had_data;
+    Close();  // Open files would keep the operator from unmounting the wrong volume.
+    return absl::OkStatus();
+  };
+  // Each look would rewrite files of the other member's state.
+  const FoundOnVolumes unopened{.own = found_.own, .starts = identity->starts, .name = identity->name};
+  if (note.has_value() && IsFellowsDirectory(config_, *note, unopened) && AwaitsVolume(note)) return wait_for_volume();
   member_->log_claim.reset();
   if (auto claim = storage::LogClaim::Take(member_->data_dir->log_dir(), identity->directory_id);
       !absl::IsNotFound(claim.status())) {
@@ -177,11 +185,7 @@ absl::Status FoundData::LookAtFiles(const std::optional<VolumeNote>& note) {
   KEEL_RETURN_IF_ERROR(LookAtState());
   KEEL_RETURN_IF_ERROR(HeedNote());
   KEEL_RETURN_IF_ERROR(LookAtLog());
-  if (AwaitsVolume(note)) {
-    found_.has_had_data = had_data;
-    Close();  // Open files would keep the operator from unmounting the wrong volume.
-    return absl::OkStatus();
-  }
+  if (AwaitsVolume(note)) return wait_for_volume();
   KEEL_RETURN_IF_ERROR(CountStartsInLog());
   found_.was_forced_since = note.has_value() && note->was_forced;
   return Describe(note);

@@ -128,7 +128,9 @@ std::optional<VolumePlace> FindVolumePlace(const std::string& dir) {
     place.is_tmpfs = own->is_tmpfs;
     place.point_size = own->point.size();
   }
-  if (struct statvfs system{}; ::statvfs(real.c_str(), &system) == 0) place.file_system = system.f_fsid;
+  if (struct statvfs system{};
+      ::statvfs(real.c_str(), &system) == 0 || (own != nullptr && ::statvfs(own->point.c_str(), &system) == 0))
+    place.file_system = system.f_fsid;
   if (struct stat file{}; ::stat(real.c_str(), &file) == 0) place.inode = file.st_ino;
   return place;
 }
@@ -139,7 +141,8 @@ bool LacksMount(const VolumePlace& noted, const VolumePlace& now) {
 }
 
 bool HasMoved(const VolumePlace& noted, const VolumePlace& now) {
-  return now.within != noted.within || now.mounts > std::max<size_t>(noted.mounts, 1);
+  return now.within != noted.within || (now.is_tmpfs && !noted.is_tmpfs) ||
+         now.mounts > std::max<size_t>(noted.mounts, 1);
 }
 
 bool IsTmpfsCovered(const VolumePlace& noted, const std::string& dir) {

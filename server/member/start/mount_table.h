@@ -24,8 +24,8 @@ struct VolumePlace {
   size_t point_size = 0;  // The length of the mount point's path.
   size_t mounts = 0;  // So many file systems are mounted at that point, one over the other. It is zero for the root.
   bool is_tmpfs = false;
-  uint64_t file_system = 0;  // These two ids are zero if the directory does not exist.
-  uint64_t inode = 0;
+  uint64_t file_system = 0;
+  uint64_t inode = 0;  // It is zero if the directory does not exist.
 };
 
 // Returns where `dir` lies or would be created, or nullopt if the kernel does not tell.

@@ -43,9 +43,7 @@ std::optional<SpareNote> ReadSpareNote(const Config& config) {
   VolumePlace noted;
   const std::optional<VolumePlace> now = text >> noted ? PlaceOfNotes() : std::nullopt;
   if (!now.has_value()) return std::nullopt;
-  // A folder that has merely been deleted has no id of a file system.
-  const bool is_exchanged = now->file_system != 0 && now->file_system != noted.file_system;
-  if (!is_exchanged && !HasMoved(noted, *now) && !LacksMount(noted, *now)) return std::nullopt;
+  if (now->file_system == noted.file_system && !HasMoved(noted, *now) && !LacksMount(noted, *now)) return std::nullopt;
   return SpareNote{path, {std::istreambuf_iterator<char>(text), {}}};
 }
 

@@ -301,9 +301,10 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
     if (LacksMount(noted, *now)) {
       if (is_other_cluster && now->mounts > 0 && now->point_size >= noted.point_size)
         return ChoiceOfCluster(config, note);
-      return WrongVolume{absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it",
-                                      is_other_cluster ? " in the place of the other cluster that is there now" : "",
-                                      or_else)};
+      return WrongVolume{
+          absl::StrCat(part, " was on a volume of its own, which is not mounted; mount it",
+                       is_other_cluster ? " in the place of the other cluster that is there now" : "",
+                       is_older[i] ? ". If you have moved it, this copy is incomplete: bring all of it" : "", or_else)};
     }
     // An empty volume is a slip that the operator will undo.
     const bool is_replaceable = (i == 1 && is_older[i]) || (i == 2 && found.has_older_state);
@@ -315,7 +316,14 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
           absl::StrCat(part, " has been mounted over or exchanged, and is an older copy or damaged; undo that",
                        or_else),
           is_replaceable};
-    // An empty volume in the very same place is a replaced disk.
+    // An empty volume in the very same place is a replaced disk, but no peer can refill that of a single member.
+    if (found.own.directory_id() == 0 && now->mounts > 0 && is_exchanged && !has_moved && note.members.empty() &&
+        note.has_writes && !HasFreshConsent(config, note)) {
+      return WrongVolume{absl::StrCat(part,
+                                      " is on another volume now, which is empty, and no other member has its writes; "
+                                      "mount the right one, or restore a backup",
+                                      or_else)};
+    }
     if (!is_absent[i] || now->mounts == 0 || !(is_foreign ? is_exchanged : has_moved)) continue;
     if (is_other_cluster) return ChoiceOfCluster(config, note);
     return WrongVolume{

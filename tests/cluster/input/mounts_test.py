@@ -6,6 +6,7 @@ import itertools
 import os
 import re
 import shutil
+import subprocess
 import tempfile
 
 from backups import restore_flags
@@ -24,6 +25,7 @@ from harness import (
     read,
     run,
     serving,
+    start_cluster,
     write,
 )
 
@@ -83,14 +85,19 @@ class Mounts(Case):
         os.remove(f"/proc/{server.process.pid}/cwd/full/filler")
         eventually(lambda: server.ctl("get", "a").text == "a\n1\n")
 
-    def stop_without_log(self, server, awaited, mend):
-        """Deletes the log of a member that cannot flush, asks it to stop, and only then calls mend()."""
+    @contextlib.contextmanager
+    def without_log(self, server, hinder):
+        """Deletes the log, lets hinder() keep the member from flushing, and asks it to stop. The block mends that."""
+        server.pause()
         for segment in glob.glob(f"/proc/{server.process.pid}/cwd/{server.settings['data-dir']}/log/*.log"):
             os.remove(segment)
-        eventually(lambda: "the log is gone" in server.log() and awaited in server.log())
+        hinder()
         server.process.terminate()
+        server.resume()
         eventually(lambda: "stops only after it has saved its state" in server.log())
-        mend()
+        with self.assertRaises(subprocess.TimeoutExpired):
+            server.process.wait(1)
+        yield
         server.process.wait(120)
 
     def assert_keeps_write(self, server, *wrapper):
@@ -105,19 +112,28 @@ class Mounts(Case):
         server, host = Server(self, "--data-dir=full/data"), self.host("-t tmpfs -o size=300m none full")
         self.assertTrue(server.start(*host), server.log())
         server.do("put", "a", "1")
-        server.pause()
-        must(*host, "sh", "-c", "truncate -s 0 full/data/RESERVE && ! cat /dev/zero > full/filler")
-        server.resume()
-        self.stop_without_log(server, "wait until space is freed", lambda: must(*host, "rm", "full/filler"))
+        fill = "truncate -s 0 full/data/RESERVE && ! cat /dev/zero > full/filler"
+        with self.without_log(server, lambda: must(*host, "sh", "-c", fill)):
+            must(*host, "rm", "full/filler")
         self.assert_keeps_write(server, *host)
 
     def test_a_member_whose_log_is_deleted_awaits_the_right_to_save_its_state(self):
-        server = Server(self)
-        self.assertTrue(server.start(*WITHOUT_PRIVILEGES), server.log())
+        for folder, mode in ("{name}/state/gen-1", 0o500), ("{name}", 0):
+            server = Server(self)
+            self.assertTrue(server.start(*WITHOUT_PRIVILEGES), server.log())
+            server.do("put", "a", "1")
+            path = server.fill(folder)
+            with self.without_log(server, lambda path=path, mode=mode: os.chmod(path, mode)):
+                os.chmod(path, 0o700)
+            self.assert_keeps_write(server)
+
+    def test_a_member_whose_log_is_deleted_awaits_the_volume_that_a_mount_hides(self):
+        os.mkdir("place")
+        server, host = Server(self, "--data-dir=place/data"), self.host("")
+        self.assertTrue(server.start(*host), server.log())
         server.do("put", "a", "1")
-        (generation,) = glob.glob(f"{server.name}/state/gen-*")
-        os.chmod(generation, 0o500)
-        self.stop_without_log(server, "Permission denied", lambda: os.chmod(generation, 0o700))
+        with self.without_log(server, lambda: must(*host, "mount", "-t", "ramfs", "none", "place")):
+            must(*host, "umount", "place")
         self.assert_keeps_write(server)
 
     def test_check_names_each_file_without_which_a_start_waits(self):
@@ -167,6 +183,28 @@ class Mounts(Case):
         self.assertEqual(os.listdir("volume") + os.listdir("other"), [])
         os.remove(note)
         self.assertTrue(server.start(), server.log())
+
+    def test_an_empty_volume_replaces_no_single_member_that_has_writes(self):
+        server = Server(self, "--data-dir=volume/keel")
+        os.mkdir("volume")
+        self.assertTrue(server.start(*self.host("-t ramfs none volume")), server.log())
+        server.stop()
+        self.await_volume(server, *after_mounting("-t tmpfs none volume"))
+        self.assertTrue(server.start(*self.host("-t ramfs none volume")), server.log())
+        server.do("put", "a", "1")
+        server.stop()
+        os.remove(self.await_volume(server, *after_mounting("-t ramfs none volume")))
+        self.assertTrue(server.start(*after_mounting("-t ramfs none volume")), server.log())
+
+    def test_a_member_does_not_open_the_state_on_the_volume_of_another(self):
+        a, b = start_cluster([Server(self) for _ in range(2)])
+        a.do("put", "a", "1")
+        for member in a, b:
+            member.stop()
+        files = sorted(glob.glob(f"{b.name}/state/*/*"))
+        a.launch(*after_mounting(f"--bind {b.name} {a.name}"))
+        self.await_reason(a, "exchange their directories")
+        self.assertEqual(sorted(glob.glob(f"{b.name}/state/*/*")), files)
 
     def test_data_below_a_mount_point_runs_only_if_it_is_current_or_restored(self):
         server, env = Server(self, "--data-dir=volume/keel"), {"CACHE_DIRECTORY": os.path.abspath("cache")}
