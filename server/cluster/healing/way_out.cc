@@ -18,8 +18,11 @@ const joining::Standing& NewestLister(const Fellows& fellows) {
   });
 }
 
+// Returns the last entry that was seen on another side, or beyond the logs of all that answer. Otherwise returns zero.
 uint64_t WitnessedIndex(const Fellows& fellows) {
-  return std::ranges::max(fellows.all(), {}, &joining::Standing::witnessed_index)->witnessed_index();
+  const uint64_t seen = std::ranges::max(fellows.all(), {}, &joining::Standing::witnessed_index)->witnessed_index();
+  const bool is_held = fellows.Newest([seen](const auto& each) { return each.last_index() >= seen; }) != nullptr;
+  return is_held && fellows.Newest(&joining::Standing::has_yielded) == nullptr ? 0 : seen;
 }
 
 // Lists what would end the outage without any loss.
@@ -339,6 +342,8 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
     way.finding = "a sound majority answers, but has elected no leader";
     way.advice =
         "see in the members' logs whether they reach each other both ways, and whether their disks take writes";
+    if (const joining::Standing* const waiting = fellows.Newest(&joining::Standing::waits); waiting != nullptr)
+      way.advice = absl::StrCat("see in the log of ", waiting->name(), " why it waits. Otherwise ", way.advice);
   } else if (IsMajorityBarred(own, survey)) {
     way.finding = absl::StrCat("a majority may serve at ", absl::StrJoin(BarredVoters(own, survey), ", "),
                                ", but TLS between it and ", own.name(), " fails");

@@ -186,9 +186,7 @@ std::string Applicant::WhyNotForm(const Survey& survey) const {
             ? absl::StrCat("restore the archive. Only if `keelctl restore` ends before entry ", end.last_index(), ", ")
             : "",
         "give `keelctl snapshot restore` the newest folder former-* of ", holder, ", or a later backup ",
-        kRestoreSection,
-        ". Of the members that answer it has most. That loses any write "
-        "after entry ",
+        kRestoreSection, ". Of the members that answer it has most. That loses any write after entry ",
         end.last_index());
   }
   if (options_.expects_cluster) {

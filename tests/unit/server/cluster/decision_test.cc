@@ -378,6 +378,7 @@ TEST_F(DecisionTest, AnOlderCopyOfAWitnessDoesNotEndTheWait) {
   EXPECT_THAT(FindWayOut(now_.own, survey_, "").value_or(WayOut()).advice, ::testing::HasSubstr("seen with entry 20"));
   now_.own.set_witnessed_index(10);
   EXPECT_EQ(Next(), kRun);
+  EXPECT_THAT(FindWayOut(now_.own, survey_, "").value_or(WayOut()).advice, ::testing::HasSubstr("why it waits"));
   now_.own.set_has_yielded(true);
   EXPECT_EQ(Next(), kWait);
 }
