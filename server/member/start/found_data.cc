@@ -22,6 +22,7 @@
 #include "server/member/start/overwritten_state.h"
 #include "storage/data_files.h"
 #include "storage/encryption/inventory.h"
+#include "storage/log_link.h"
 #include "storage/member_disk.h"
 #include "storage/state/current_files.h"
 #include "storage/state/later_state.h"
@@ -153,6 +154,7 @@ absl::Status FoundData::LookAtFiles(const std::optional<VolumeNote>& note) {
     found_.former_peers = FormerPeers(config_);
     return CheckIsEmpty(config_);
   }
+  if (note.has_value() && AwaitsVolumeUnopened(*note)) return absl::OkStatus();
   KEEL_RETURN_IF_ERROR(OpenDir());
   if (!join_file_->record().aside_name().empty() && !config_.join.empty()) {
     KEEL_RETURN_IF_ERROR(join_file_->SetDataAside(/*is_blank=*/false));
@@ -168,14 +170,6 @@ absl::Status FoundData::LookAtFiles(const std::optional<VolumeNote>& note) {
   found_.own.set_member_id(identity->member_id);
   found_.own.set_directory_id(identity->directory_id);
   KEEL_ASSIGN_OR_RETURN(*found_.own.mutable_ancestry(), ReadAppliedFile(config_.data_dir, *identity));
-  const auto wait_for_volume = [&] {
-    found_.has_had_data = had_data;
-    Close();  // Open files would keep the operator from unmounting the wrong volume.
-    return absl::OkStatus();
-  };
-  // Each look would rewrite files of the other member's state.
-  const FoundOnVolumes unopened{.own = found_.own, .starts = identity->starts, .name = identity->name};
-  if (note.has_value() && IsFellowsDirectory(config_, *note, unopened) && AwaitsVolume(note)) return wait_for_volume();
   member_->log_claim.reset();
   if (auto claim = storage::LogClaim::Take(member_->data_dir->log_dir(), identity->directory_id);
       !absl::IsNotFound(claim.status())) {
@@ -185,7 +179,10 @@ absl::Status FoundData::LookAtFiles(const std::optional<VolumeNote>& note) {
   KEEL_RETURN_IF_ERROR(LookAtState());
   KEEL_RETURN_IF_ERROR(HeedNote());
   KEEL_RETURN_IF_ERROR(LookAtLog());
-  if (AwaitsVolume(note)) return wait_for_volume();
+  if (AwaitsVolume(note)) {
+    found_.has_had_data = had_data;
+    return absl::OkStatus();
+  }
   KEEL_RETURN_IF_ERROR(CountStartsInLog());
   found_.was_forced_since = note.has_value() && note->was_forced;
   return Describe(note);
@@ -219,6 +216,31 @@ absl::Status FoundData::RestoreIdentity() {
   return storage::DataDir::RestoreIdentity(config_.data_dir, *identity);
 }
 
+// Opening another member's directory would rewrite files of its state, and refuse or change its link to a --wal-dir.
+bool FoundData::AwaitsVolumeUnopened(const VolumeNote& note) {
+  const auto identity = storage::DataDir::ReadIdentity(config_.data_dir).value_or(std::nullopt);
+  if (!identity.has_value() || identity->directory_id == note.directory_id) return false;
+  Standing unopened;
+  unopened.set_cluster_id(identity->cluster_id);
+  unopened.set_directory_id(identity->directory_id);
+  const FoundOnVolumes found{.own = unopened, .starts = identity->starts, .name = identity->name};
+  const bool is_fellows = IsFellowsDirectory(config_, note, found);
+  if (!is_fellows && storage::CheckLogLink(config_.data_dir, config_.wal_dir, identity->starts > 0).ok()) return false;
+  const std::optional<WrongVolume> wrong = FindWrongVolume(config_, note, found);
+  if (!wrong.has_value()) return false;
+  if (config_.has_run) NoteExchange(config_, note);
+  if (is_fellows) found_.own.set_directory_of(found.name);
+  Await(wrong->advice, note);
+  return true;
+}
+
+void FoundData::Await(std::string advice, const std::optional<VolumeNote>& note) {
+  Close();  // Open files would keep the operator from unmounting the wrong volume.
+  TakeIdsOf(note, &found_.own);
+  found_.own.set_state(Standing::UNREADABLE);
+  found_.damage = std::move(advice);
+}
+
 bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
   const std::string& dir = config_.data_dir;
   Standing& own = found_.own;
@@ -241,7 +263,6 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
       found_.has_exchanged_part = wrong->is_replaceable;
       if (config_.has_run) NoteExchange(config_, *note);
     }
-    if (IsFellowsDirectory(config_, *note, found)) own.set_directory_of(found.name);
   }
   if (note.has_value() && !advice.has_value() && is_empty && (note->has_served || !config_.join.empty()) &&
       storage::LogClaim::IsMarked(config_.wal_dir, note->directory_id) && !join_file_->record().has_left() &&
@@ -254,12 +275,8 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
     const std::optional<VolumeNote> last = ReadLastNoteOf(config_, own.directory_id());
     if (last.has_value()) advice = FindLaterPath(config_, *last, found, HasMissedStart(*last));
   }
-  if (!advice.has_value()) return false;
-  Close();
-  TakeIdsOf(note, &own);
-  own.set_state(Standing::UNREADABLE);
-  found_.damage = *std::move(advice);
-  return true;
+  if (advice.has_value()) Await(*advice, note);
+  return advice.has_value();
 }
 
 // The data of a former release opens unchanged, however often it is copied.

@@ -54,6 +54,8 @@ class FoundData {
   absl::Status LookAtFiles(const std::optional<VolumeNote>& note);
   // Returns true if the member must wait for a mount, and then describes it as one that cannot use its files.
   bool AwaitsVolume(const std::optional<VolumeNote>& note);
+  bool AwaitsVolumeUnopened(const VolumeNote& note);
+  void Await(std::string advice, const std::optional<VolumeNote>& note);
   bool HeedsOtherPaths() const;
   absl::Status RestoreIdentity();
   absl::Status OpenDir();
