@@ -100,9 +100,8 @@ class StopSignal {
       ::signal(SIGTERM, SIG_DFL);
       ::signal(SIGINT, SIG_DFL);
       pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
-      absl::MutexLock lock(&mu_);
-      if (!serves_) _exit(EndBy(signal));
-      signal_ = signal;
+      Note(signal);
+      while (true) pause();  // This thread takes a second signal, which ends the process at once.
     }).detach();
   }
   void Serve() {
@@ -113,15 +112,26 @@ class StopSignal {
     absl::MutexLock lock(&mu_);
     restarts_ = true;
   }
-  // Returns the signal, or 0 after AskForRestart(); then a signal ends the process at once, until the next Serve().
+  // Returns the signal, or 0 after AskForRestart().
   int Wait() {
     absl::MutexLock lock(&mu_);
     mu_.Await(absl::Condition(this, &StopSignal::IsDue));
+    return signal_;
+  }
+  // Call it once the member has stopped, which may take until it has saved its state. Returns the signal that has come
+  // by then, or 0. From now on a signal ends the process at once, until the next Serve().
+  int EndServing() {
+    absl::MutexLock lock(&mu_);
     restarts_ = serves_ = false;
     return signal_;
   }
 
  private:
+  void Note(int signal) {
+    absl::MutexLock lock(&mu_);
+    if (!serves_) _exit(EndBy(signal));
+    signal_ = signal;
+  }
   bool IsDue() const ABSL_SHARED_LOCKS_REQUIRED(mu_) { return signal_ != 0 || restarts_; }
 
   absl::Mutex mu_;
@@ -168,13 +178,12 @@ std::optional<Ending> RunMember(const server::Config& config, StopSignal* stop) 
     kill(getpid(), SIGTERM);
   });
 
-  const int signal = stop->Wait();
-  if (signal == 0) return std::nullopt;
-  const sigset_t signals = StopSignals();
-  if (!removed) KEEL_LOG_INFO("received signal; shutting down", {{"signal", strsignal(signal)}});
-  pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);  // A second one ends the process at once.
+  if (const int signal = stop->Wait(); signal != 0 && !removed)
+    KEEL_LOG_INFO("received signal; shutting down", {{"signal", strsignal(signal)}});
   (*server)->Stop();
   server->reset();
+  const int signal = stop->EndServing();
+  if (signal == 0) return std::nullopt;
   if (removed) {
     FlushLog();
     return Ending();

@@ -99,6 +99,11 @@ void Repairer::OnFailure(const absl::Status& why) {
   if (why == raft::ForgottenEntriesError()) return OnForgotten(why);
   if (raft::IsDiverged(why)) return has_diverged_.store(true);
   if (!Damage().ok()) return has_failed_.store(true);
+  // An exit would lose the writes that only this process still holds. The stop before a restart saves them.
+  if (data_.log->IsErased()) {
+    KEEL_LOG_ERROR("this member stops serving", {{"reason", std::string(why.message())}});
+    return Restart();
+  }
   if (!absl::IsDataLoss(why)) return options_.end(why);
   // The data is bad although its checksums are valid. Every peer may have the same data, so no repair is tried.
   options_.end(absl::DataLossError(absl::StrCat(why.message(), ". ", storage::kLostMemberAdvice)));
@@ -109,7 +114,8 @@ void Repairer::OnForgotten(const absl::Status& why) {
   if (const absl::Status noted = NoteForgotten(*data_.data_dir, *data_.join_file, std::string(why.message()));
       !noted.ok())
     KEEL_LOG_ERROR("cannot mark the data directory as outdated; do not start this member again", {{"error", noted}});
-  options_.end(options_.joins_anew ? RestartRequest() : why);
+  const std::string advice = absl::StrCat(why.message(), ". If the member has moved, only disable it on this host");
+  options_.end(options_.joins_anew ? RestartRequest() : absl::Status(why.code(), advice));
 }
 
 void Repairer::RefuseLeaderOf(raft::Term term, const absl::Status& why) const {

@@ -1,6 +1,7 @@
 """Members in mount namespaces of their own."""
 
 import contextlib
+import functools
 import glob
 import itertools
 import os
@@ -86,15 +87,18 @@ class Mounts(Case):
         eventually(lambda: server.ctl("get", "a").text == "a\n1\n")
 
     @contextlib.contextmanager
-    def without_log(self, server, hinder):
+    def without_log(self, server, hinder, restarts_first=False):
         """Deletes the log, lets hinder() keep the member from flushing, and asks it to stop. The block mends that."""
         server.pause()
         for segment in glob.glob(f"/proc/{server.process.pid}/cwd/{server.settings['data-dir']}/log/*.log"):
             os.remove(segment)
         hinder()
-        server.process.terminate()
+        if not restarts_first:
+            server.process.terminate()
         server.resume()
         eventually(lambda: "stops only after it has saved its state" in server.log())
+        if restarts_first:
+            server.process.terminate()
         with self.assertRaises(subprocess.TimeoutExpired):
             server.process.wait(1)
         yield
@@ -123,18 +127,21 @@ class Mounts(Case):
             self.assertTrue(server.start(*WITHOUT_PRIVILEGES), server.log())
             server.do("put", "a", "1")
             path = server.fill(folder)
-            with self.without_log(server, lambda path=path, mode=mode: os.chmod(path, mode)):
+            with self.without_log(server, functools.partial(os.chmod, path, mode)):
                 os.chmod(path, 0o700)
             self.assert_keeps_write(server)
 
     def test_a_member_whose_log_is_deleted_awaits_the_volume_that_a_mount_hides(self):
-        os.mkdir("place")
-        server, host = Server(self, "--data-dir=place/data"), self.host("")
-        self.assertTrue(server.start(*host), server.log())
-        server.do("put", "a", "1")
-        with self.without_log(server, lambda: must(*host, "mount", "-t", "ramfs", "none", "place")):
-            must(*host, "umount", "place")
-        self.assert_keeps_write(server)
+        # A mount over the directory itself makes the member restart, and a signal must not cut that stop short either.
+        for restarts_first, is_impatient in (False, False), (True, False), (True, True):
+            os.mkdir(place := f"place-{restarts_first}-{is_impatient}")
+            server, host = Server(self, f"--data-dir={place}" + ("" if restarts_first else "/data")), self.host("")
+            self.assertTrue(server.start(*host), server.log())
+            server.do("put", "a", "1")
+            with self.without_log(server, functools.partial(must, *host, "mount", "-t", "ramfs", "none", place), restarts_first):
+                server.process.terminate() if is_impatient else must(*host, "umount", place)
+            if not is_impatient:
+                self.assert_keeps_write(server)
 
     def test_check_names_each_file_without_which_a_start_waits(self):
         server = self.started()
@@ -196,15 +203,19 @@ class Mounts(Case):
         os.remove(self.await_volume(server, *after_mounting("-t ramfs none volume")))
         self.assertTrue(server.start(*after_mounting("-t ramfs none volume")), server.log())
 
-    def test_a_member_does_not_open_the_state_on_the_volume_of_another(self):
-        a, b = start_cluster([Server(self) for _ in range(2)])
-        a.do("put", "a", "1")
-        for member in a, b:
-            member.stop()
-        files = sorted(glob.glob(f"{b.name}/state/*/*"))
-        a.launch(*after_mounting(f"--bind {b.name} {a.name}"))
-        self.await_reason(a, "exchange their directories")
-        self.assertEqual(sorted(glob.glob(f"{b.name}/state/*/*")), files)
+    def test_a_member_leaves_the_volume_of_another_closed_and_waits_for_its_own(self):
+        for flags in (), ("--wal-dir={name}.wal",):
+            a, b = start_cluster([Server(self, *flags) for _ in range(2)])
+            a.do("put", "a", "1")
+            for member in a, b:
+                member.stop()
+            files = sorted(glob.glob(f"{b.name}/state/*/*"))
+            a.launch(*after_mounting(f"--bind {b.name} {a.name}"))
+            self.await_reason(a, "exchange their directories")
+            self.assertEqual(sorted(glob.glob(f"{b.name}/state/*/*")), files)
+            self.inside(a, "umount", a.name)
+            self.assertTrue(b.start(), b.log())
+            eventually(lambda a=a: a.ctl("get", "a").text == "a\n1\n")
 
     def test_data_below_a_mount_point_runs_only_if_it_is_current_or_restored(self):
         server, env = Server(self, "--data-dir=volume/keel"), {"CACHE_DIRECTORY": os.path.abspath("cache")}

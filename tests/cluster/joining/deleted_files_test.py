@@ -5,7 +5,7 @@ import os
 import shutil
 import time
 
-from harness import b64, must, run
+from harness import b64, leader_first, must, run
 from members import listed
 from outage_test import QUICK, OutageCase, kill, set_aside
 
@@ -98,6 +98,23 @@ class DeletedFilesTest(OutageCase):
             self.assertTrue(self.has(c, "5") and self.has(c, "later"))
             self.assertEqual(set_aside(), [])
             kill(a, c)
+
+    def test_a_member_saves_its_state_if_a_write_to_its_erased_log_fails(self):
+        members = self.launch(*self.static(3))
+        kill(members[2])
+        b, a = leader_first(members[:2])
+        self.put(b)
+        shutil.rmtree(f"{a.name}/log")
+        os.symlink("log", f"{a.name}/log")  # No further segment can be made there.
+
+        def fails_to_append():
+            b.call("kv/put", key=b64("large"), value=b64("x" * 1000000))
+            return "cannot write the Raft log" in a.log()
+
+        self.wait(fails_to_append)
+        self.wait(lambda: "restarting the member" in a.log() or a.process.poll() is not None)
+        self.assertIsNone(a.process.poll())
+        must("grep", "-rqF", "kept", f"{a.name}/state")
 
     def test_the_state_keeps_the_writes_of_a_log_that_an_older_copy_replaces(self):
         for accident in "cp -a old/. {0}", "mv {0} gone && mv old {0}":
