@@ -26,9 +26,9 @@ constexpr int kTimeoutsBetweenAttempts = 2;
 constexpr absl::Duration kTimeForTurn = absl::Seconds(3);  // Members that ask at once need a few surveys to agree.
 
 constexpr char kLogIsGoneText[] =
-    "found damage: the log is gone, and this process may hold the only copy of the latest writes; it saves them in its "
-    "state, so do not kill it while it waits for disk space or another cause, and is then repaired once the others can "
-    "do without it";
+    "found damage: the log is gone, and this process may hold the only copy of the latest writes; do not kill it until "
+    "it has saved them in its state, which waits for disk space and rights. It is then repaired once the others can do "
+    "without it";
 
 const char* DamageText(bool lacks_state, bool is_last_copy) {
   if (lacks_state) {
