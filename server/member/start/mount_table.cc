@@ -146,11 +146,12 @@ bool HasMoved(const VolumePlace& noted, const VolumePlace& now) {
 }
 
 bool IsTmpfsCovered(const VolumePlace& noted, const std::string& dir) {
-  const std::vector<MountEntry> entries = ReadMountInfo();
-  const MountEntry* const own = MountOf(dir, entries);
-  return own != nullptr && std::ranges::any_of(entries, [&](const MountEntry& entry) {
-           return entry.is_tmpfs && entry.point == dir.substr(0, noted.point_size) && entry.device != own->device;
-         });
+  // The noted tmpfs may lie over another one, as /dev/shm often does.
+  const std::optional<VolumePlace> now = FindVolumePlace(dir);
+  if (!now.has_value() || (now->point_size == noted.point_size && now->mounts <= noted.mounts)) return false;
+  return std::ranges::any_of(ReadMountInfo(), [point = dir.substr(0, noted.point_size)](const MountEntry& entry) {
+    return entry.is_tmpfs && entry.point == point;
+  });
 }
 
 std::ostream& operator<<(std::ostream& text, const VolumePlace& place) {

@@ -330,7 +330,8 @@ class Mounts(Case):
         server = Server(self, "--data-dir=volume/place/data")
         os.makedirs("volume/place")
         outer = "--bind volume volume"
-        for mounts in outer + " && mount -t tmpfs none volume/place", outer:
+        tmpfs = " && mount -t tmpfs none volume/place"
+        for mounts in outer + 2 * tmpfs, outer + 2 * tmpfs, outer + tmpfs, outer:
             self.assertTrue(server.start(*after_mounting(mounts)), server.log())
             server.do("put", "a", "1")
             server.stop()
