@@ -184,6 +184,8 @@ std::optional<Ending> RunMember(const server::Config& config, StopSignal* stop) 
   server->reset();
   const int signal = stop->EndServing();
   if (signal == 0) return std::nullopt;
+  const sigset_t signals = StopSignals();
+  pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);  // EndBy() raises the signal in this thread.
   if (removed) {
     FlushLog();
     return Ending();
