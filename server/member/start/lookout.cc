@@ -152,6 +152,8 @@ joining::Standing Lookout::DescribeData() const {
     own.set_serves_since(own.rollback_index() == serves_after_ ? serves_since_ : looked_at_);
   if (!data_.store->damage().ok() || data_.damage.keeps_damaged_state) own.set_state(joining::Standing::DOUBTFUL);
   if (parts_.repairer->lacks_state()) own.set_state(joining::Standing::MISSING);
+  // Without its log the member may take only a state that a leader keeps up to date, or it would lose its own writes.
+  if (own.state() != joining::Standing::SOUND && !data_.log->KeepsAppends()) own.set_log(joining::Standing::MISSING);
   if (own.log() != joining::Standing::SOUND) {
     if (!data_.store->bootstrapped()) own.set_state(joining::Standing::MISSING);
     own.set_loss_token(

@@ -82,6 +82,17 @@ class DeletedFilesTest(OutageCase):
         self.assertNotIn("--recover", self.advice(f"copy the keys out of {a.name} .*", a)[0])
         self.assertIn("kept", a.do("get", "kept", "--consistency=s"))
 
+    def test_a_member_without_state_and_log_takes_no_state_of_a_lagging_peer(self):
+        a, b, c = self.launch(*self.static(3))
+        self.put(c, "early")
+        c.stop()
+        self.put(a)
+        kill(b)
+        delete(a, "log/*.log")
+        shutil.rmtree(f"{a.name}/state")
+        self.assertNotIn("--with-log and", self.advice(f"copy the keys out of {a.name} .*", a)[0])
+        self.assertTrue(self.has(*self.launch(c)))
+
     def test_a_member_outlasts_the_end_of_a_deleted_segment(self):
         must("openssl", "rand", "-out", "key", "32")
         for flags in (), ("--encryption-key-file=key",):
