@@ -92,7 +92,8 @@ class Host:
         steps = [["hostname", self.name], ["mount", "-t", "tmpfs", "tmpfs", "/var/lib"]]
         for path in sorted(mounts, key=lambda path: path == "/tmp"):  # The other sources are below /tmp.
             steps += [["mkdir", "-p", path], ["mount", "--bind", os.path.abspath(mounts[path]), path]]
-        steps += [["mount", "-t", "tmpfs", "tmpfs", "/var/tmp"]]  # No container sees the volume notes of another.
+        # No container sees the volume notes of another, or their spares.
+        steps += [["mount", "-t", "tmpfs", "tmpfs", path] for path in ("/var/tmp", "/tmp") if path not in mounts]
         user = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "--pdeathsig=KILL"]
         steps += [["cd", "/var/lib/keel"], ["exec", *user, "env", "-i", "PATH=/run/bin", *argv]]
         return ["ip", "netns", "exec", self.space, "unshare", "--uts", "sh", "-ec", "\n".join(map(shlex.join, steps))]
