@@ -14,6 +14,7 @@
 #include "server/store/guard/rollback_gate.h"
 #include "server/store/lifecycle.h"
 #include "server/store/metrics.h"
+#include "storage/member_disk.h"
 
 namespace keel::server {
 namespace {
