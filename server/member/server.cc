@@ -59,9 +59,9 @@
 #include "server/member/repair/repairer.h"
 #include "server/member/returning_member.h"
 #include "server/member/start/ancestry_keeper.h"
-#include "server/member/start/archive_audit.h"
 #include "server/member/start/force_claim.h"
 #include "server/member/start/lobby.h"
+#include "server/member/start/archive_audit.h"
 #include "server/member/start/lookout.h"
 #include "server/member/start/volume_note.h"
 #include "server/member/start/waiting_page.h"
@@ -592,24 +592,26 @@ class ServerImpl final : public Server {
     (void)disk_watch_.emplace([this] { return RoomOnDisk(); }, node_.get()).Poll();
     peers_->SetRefusalListener(
         [this](raftpb::PeerAck::Refusal refusal, const std::string& reason) { RefusedByPeer(refusal, reason); });
-    changer_ = MemberChanger::Start(
-        {.cluster_id = data_.identity.cluster_id,
-         .member_id = data_.identity.member_id,
-         .rules = {.strict = config_.strict_reconfig_check, .learners_max = config_.max_learners},
-         .token = config_.initial_cluster_token,
-         .request_timeout = RequestTimeout(),
-         .catch_up_max = std::max(absl::Seconds(1), ElectionTimeout()),
-         .promoted = [this](const absl::Status& result) { metrics_->LearnerPromoted(result); },
-         .allows_observers = [this] { return versions_->Require(kObservers); },
-         .authorize =
-             [&state = *data_.store](const auth::Identity& who) {
-               return Authorize(*state.auth(), state, who, {.who = Needs::Who::kRoot});
-             },
-         .word_error = InEtcdWords,
-         .gives_votes = !Joins(),
-         .check_plan =
-             [this](const MemberPlan& plan) { return Joins() ? CheckFitsSize(*data_.store, plan) : absl::OkStatus(); }},
-        &Clock::Real(), node_.get(), data_.store.get(), proposer_.get(), peers_.get());
+    changer_ =
+        MemberChanger::Start({.cluster_id = data_.identity.cluster_id,
+                              .member_id = data_.identity.member_id,
+                              .rules = {.strict = config_.strict_reconfig_check, .learners_max = config_.max_learners},
+                              .token = config_.initial_cluster_token,
+                              .request_timeout = RequestTimeout(),
+                              .catch_up_max = std::max(absl::Seconds(1), ElectionTimeout()),
+                              .promoted = [this](const absl::Status& result) { metrics_->LearnerPromoted(result); },
+                              .allows_observers = [this] { return versions_->Require(kObservers); },
+                              .authorize =
+                                  [&state = *data_.store](const auth::Identity& who) {
+                                    return Authorize(*state.auth(), state, who, {.who = Needs::Who::kRoot});
+                                  },
+                              .word_error = InEtcdWords,
+                              .gives_votes = !Joins(),
+                              .check_plan =
+                                  [this](const MemberPlan& plan) {
+                                    return Joins() ? CheckFitsSize(*data_.store, plan) : absl::OkStatus();
+                                  }},
+                             &Clock::Real(), node_.get(), data_.store.get(), proposer_.get(), peers_.get());
     member_.changer = changer_.get();
     StopLater(changer_);
     StartParts(Parts(), peers_.get(), &start_gate_);
@@ -716,9 +718,8 @@ class ServerImpl final : public Server {
     }
     AtStop([this] { layers_->Join(); });
     AtStop([this] { etcd_->object_service.Stop(); });
-    http_ =
-        CreateHttpRouter(&member_, HttpScope::kClient, config_.gateway ? layers_->AddRoutes(gateway_.get()) : nullptr,
-                         HttpAccessOf(config_, config_.listen_client_urls), console_.get());
+    http_ = CreateHttpRouter(&member_, HttpScope::kClient, config_.gateway ? layers_->AddRoutes(gateway_.get()) : nullptr,
+                             HttpAccessOf(config_, config_.listen_client_urls), console_.get());
     metrics_http_ = CreateHttpRouter(&member_, HttpScope::kMetrics);
   }
 
@@ -727,13 +728,13 @@ class ServerImpl final : public Server {
   // Starts the parts that look for damage and repair it.
   void StartChecks() {
     const auto observer_differs = [this](const absl::Status& why) { data_.store->NoteIfDamage(why).IgnoreError(); };
-    integrity_ =
-        IntegrityChecker::Start({.member_id = data_.identity.member_id,
-                                 .interval = config_.compact_hash_check_time,
-                                 .history_interval = config_.corrupt_check_time,
-                                 .request_timeout = RequestTimeout(),
-                                 .observer_differs = observer_differs},
-                                &Clock::Real(), data_.store.get(), node_.get(), proposer_.get(), NewIntegrityPeers());
+    integrity_ = IntegrityChecker::Start({.member_id = data_.identity.member_id,
+                                          .interval = config_.compact_hash_check_time,
+                                          .history_interval = config_.corrupt_check_time,
+                                          .request_timeout = RequestTimeout(),
+                                          .observer_differs = observer_differs},
+                                         &Clock::Real(), data_.store.get(), node_.get(), proposer_.get(),
+                                         NewIntegrityPeers());
     metrics_->AddSource([this](Metrics::Scrape& scrape) { ScrapeIntegrity(integrity_->counts(), scrape); });
     StopLater(integrity_);
     AtStop([this] { data_.store->EndLongReads(); });

@@ -12,9 +12,9 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "base/human_size.h"
+#include "server/frontend/ops/checkup/layout_checkup.h"
 #include "server/frontend/ops/checkup/encryption_checkup.h"
 #include "server/frontend/ops/checkup/layer_checkup.h"
-#include "server/frontend/ops/checkup/layout_checkup.h"
 #include "server/frontend/ops/checkup/namespace_checkup.h"
 #include "server/frontend/ops/checkup/tls_checkup.h"
 
@@ -148,7 +148,8 @@ class Examination {
       const absl::Time repaired = absl::UnixEpoch() + absl::Seconds(page.Sum("keel_repair_last_timestamp_seconds"));
       if (!WhyWaiting(member).empty()) {
         if (set_aside > 0) {
-          Say(Severity::kWarning, "damage", absl::StrCat(Named(member), " keeps ", HumanSize(set_aside), " set aside"),
+          Say(Severity::kWarning, "damage",
+              absl::StrCat(Named(member), " keeps ", HumanSize(set_aside), " set aside"),
               "if an older copy was unpacked over its directory, state/damaged-* holds later writes; the advice "
               "weighs them only until the member has run again (docs/outage.md, \"Older copies\")");
         }
@@ -157,8 +158,9 @@ class Examination {
             "its log names the file");
       } else if (page.Sum("keel_member_abstains") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has lost data and abstains from elections"),
-            page.Sum("etcd_server_has_leader") > 0 ? "wait: the leader is repairing it"
-                                                   : "follow the finding on recovery (docs/outage.md)");
+            page.Sum("etcd_server_has_leader") > 0
+                ? "wait: the leader is repairing it"
+                : "follow the finding on recovery (docs/outage.md)");
       } else if (page.Sum("keel_member_damaged") > 0 && facts_.members.size() == 1) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
             "no other member can repair it. Put any missing files back, and free space if the disk is full. Otherwise "
@@ -166,12 +168,10 @@ class Examination {
             "--consistency=s`, and then restart it; its last log line says what each way out keeps (docs/outage.md)");
       } else if (page.Sum("keel_member_damaged") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " has damaged data; its log names the file"),
-            "it repairs itself once the other members form a quorum and one of them is sound, and takes no writes "
-            "while "
+            "it repairs itself once the other members form a quorum and one of them is sound, and takes no writes while "
             "files are missing. If all members stay like this, put any missing files back and free any full disk, "
             "or else copy the keys out "
-            "one by one with `keelctl get` before you stop any; then restart them, which stops the cluster, and ask "
-            "again "
+            "one by one with `keelctl get` before you stop any; then restart them, which stops the cluster, and ask again "
             "for the restore that loses least, which may need a backup (docs/outage.md)");
       } else if (page.Sum("keel_member_files_unusable") > 0) {
         Say(Severity::kProblem, "damage", absl::StrCat(Named(member), " cannot open its own files; its log says why"),
@@ -179,12 +179,11 @@ class Examination {
       } else if (set_aside > 0 || (repaired > absl::UnixEpoch() && facts_.now - repaired < absl::Hours(1))) {
         Say(Severity::kWarning, "damage",
             absl::StrCat(Named(member), " has recovered from damage, and keeps ", HumanSize(set_aside), " set aside"),
-            set_aside > 0
-                ? "see the cause in its log, and check its disk if bytes were wrong; then remove what is named "
-                  "damaged-* in its data directory, log/ and state/; "
-                  "after an accepted loss or a start on older copies, those files may be the last copy of "
-                  "the lost writes"
-                : "check its disk");
+            set_aside > 0 ? "see the cause in its log, and check its disk if bytes were wrong; then remove what is named "
+                            "damaged-* in its data directory, log/ and state/; "
+                            "after an accepted loss or a start on older copies, those files may be the last copy of "
+                            "the lost writes"
+                          : "check its disk");
       }
     });
     if (is_reported) SayOkUnlessFound("damage", "no member has found damage in its data");
@@ -281,9 +280,8 @@ class Examination {
       if (member.status.ok() || member.metrics.ok()) continue;
       // A list of endpoints often outlives a member, so this must not fail a script.
       Say(Severity::kOk, "endpoints",
-          absl::StrCat(Named(member),
-                       " is no member's client URL and does not answer, so it was not checked; if a "
-                       "recovery or a restore has left it behind, its directory may hold later writes"));
+          absl::StrCat(Named(member), " is no member's client URL and does not answer, so it was not checked; if a "
+                                      "recovery or a restore has left it behind, its directory may hold later writes"));
     }
   }
 
@@ -357,8 +355,7 @@ class Examination {
           "an election may just have ended: ask again, and see leader and lag if it stays so");
     } else if (following < quorum) {
       Say(Severity::kProblem, "quorum", absl::StrCat(text, ": nothing can be written"),
-          "bring members back; if a majority is lost for good, follow the finding on recovery, which takes the members "
-          "a "
+          "bring members back; if a majority is lost for good, follow the finding on recovery, which takes the members a "
           "few seconds (docs/outage.md)");
     } else if (voters > 1 && following == quorum) {
       Say(Severity::kWarning, "quorum", absl::StrCat(text, ": one more failure stops the cluster"),
@@ -388,8 +385,7 @@ class Examination {
     if (leading.size() < 2 || clusters.size() > 1) return;
     Say(Severity::kProblem, "clusters",
         absl::StrCat(leading.begin()->second, " and ", leading.rbegin()->second, " both lead"),
-        "ask again; if it stays so, their logs have forked and both sides take writes: stop the clients, back each "
-        "side "
+        "ask again; if it stays so, their logs have forked and both sides take writes: stop the clients, back each side "
         "up, stop the side to give up, and start its members one by one (docs/outage.md, \"Two sides\")");
   }
 
