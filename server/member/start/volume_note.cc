@@ -283,9 +283,11 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
     return WrongVolume{absl::StrCat(MisnamedText(config.name, found.name),
                                     ". To let the members exchange their directories, remove ", note.path)};
   }
-  // A fresh restore has never been started. It is the operator's will, unless the member has gone on since it was made.
+  // A fresh restore has never been started. It is the operator's will, unless the member has gone on since it was made,
+  // as a process that has not been stopped for it always has.
+  const absl::Time ran_until = found.has_run ? absl::InfiniteFuture() : ModifiedAt(note.path);
   const bool is_foreign = !is_same && !IsOfBlankStart(note) &&
-                          (found.starts > 0 || (note.has_served && IsRestoreFromBefore(ModifiedAt(note.path), config)));
+                          (found.starts > 0 || (note.has_served && IsRestoreFromBefore(ran_until, config)));
   const bool is_other_cluster = is_foreign && found.founding_id != note.founding_id;
   const std::array<bool, 3> is_absent = {found.own.directory_id() == 0 || is_foreign,
                                          is_same && found.own.log() == Standing::MISSING,

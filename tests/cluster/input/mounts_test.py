@@ -9,6 +9,7 @@ import re
 import shutil
 import subprocess
 import tempfile
+import time
 
 from backups import restore_flags
 from harness import (
@@ -275,6 +276,7 @@ class Mounts(Case):
 
         server.set("--data-dir=rehearsal")
         must(KEELCTL, "snapshot", "restore", "backup", *restore_flags(server))
+        os.utime("rehearsal/MEMBER", (time.time() + 3600,) * 2)  # The member writes no note after this restore.
         self.inside(server, "mount", "--bind", "rehearsal", server.name)
         self.await_reason(server, "Either choice")
 
