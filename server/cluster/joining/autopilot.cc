@@ -43,6 +43,8 @@ void Autopilot::Observe(Facts facts) {
 size_t Autopilot::WantedSize() const { return facts_.layout.size() != 0 ? facts_.layout.size() : facts_.declared_size; }
 
 bool Autopilot::IsDead(uint64_t id) const {
+  const storage::MemberRecord& member = *facts_.view.Find(id);
+  if (member.awaits_vote && member.name.empty()) return false;  // It has kPeriodsForFirstStart.
   return options_.remove_dead_after != absl::ZeroDuration() && IsAbsent(id, options_.remove_dead_after);
 }
 

@@ -134,6 +134,15 @@ TEST_F(AutopilotTest, ADeadVoterStaysUntilItsReplacementVotes) {
   EXPECT_EQ(After(1), "");
 }
 
+TEST_F(AutopilotTest, AJoinerGetsItsTimeForTheFirstStartHoweverSoonMembersCountAsDead) {
+  autopilot_ = server::Autopilot({.remove_dead_after = absl::Seconds(1)});
+  facts_.view.members[2].name.clear();
+  facts_.view.members[2].awaits_vote = true;
+  facts_.view.connected.erase(3);
+  EXPECT_EQ(After(59), "");
+  EXPECT_THAT(After(1), HasSubstr("has never started"));
+}
+
 TEST_F(AutopilotTest, ANameIsTakenOverOnlyWhenItsMemberIsGone) {
   joining::Request request;
   request.set_name("n3");
