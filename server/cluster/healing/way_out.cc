@@ -228,7 +228,8 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   };
   if (const joining::Standing* const holder = fellows.Newest(has_open_state); holder != nullptr) {
     absl::StrAppend(&way->advice, "copy the keys out of ", holder->name(),
-                    " with `keelctl get --consistency=s`, because only its process still has that state. Then ");
+                    " with `keelctl get --consistency=s`, because only its process still has that state; a login "
+                    "with a password needs a quorum, so use a client certificate, or start another voter. Then ");
   }
   const joining::Standing& archivist = fellows.BestArchivist();
   const joining::Standing* const best = fellows.Newest(HasToken);
