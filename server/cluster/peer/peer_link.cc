@@ -24,6 +24,7 @@ constexpr size_t kFrameSlackBytes = 64u << 10;
 // A peer that refuses us needs a person, not haste, unless the next answer may be another.
 constexpr absl::Duration kRefusedDelay = absl::Seconds(1);
 constexpr absl::Duration kSoonDelay = absl::Milliseconds(100);
+constexpr size_t kUrlsPerDelayMax = 4;
 
 }  // namespace
 
@@ -353,7 +354,9 @@ void PeerLink::OnStreamDone(Stream* stream, const absl::Status& status) {
   state_ = State::kUnreachable;
   last_errors_[url] = error;
   ++attempt_;
-  DialLater(ended->ask_again_soon ? kSoonDelay : refused ? kRefusedDelay : retry_delay_);
+  // A starting member listens for callers only briefly, so further URLs must not make the calls to its own one rarer.
+  const int shares = static_cast<int>(std::min(urls_.size(), kUrlsPerDelayMax));
+  DialLater(ended->ask_again_soon ? kSoonDelay / shares : refused ? kRefusedDelay : retry_delay_ / shares);
   retry_delay_ = std::min(retry_delay_ * 2, options_.redial_max);
 }
 

@@ -31,7 +31,8 @@ constexpr absl::Duration kLobbyPauseMin = absl::Milliseconds(20);
 constexpr absl::Duration kLobbyPauseMax = absl::Milliseconds(500);
 constexpr absl::Duration kPauseAfterFailure = absl::Seconds(3);
 // A cluster that lists a member at this address dials it every 100 ms (PeerNetworkOptions::redial_max).
-constexpr absl::Duration kListenBeforeFounding = absl::Milliseconds(250);
+constexpr absl::Duration kListenForCallers = absl::Milliseconds(250);
+constexpr absl::Duration kListenOnSlowNetwork = absl::Seconds(2);
 constexpr int kRestPerLook = 5;  // Looking at a large directory takes at most a sixth of the time.
 // A removed member is usually stopped soon, and would leave a dead observer behind if it returned at once.
 constexpr int kPeriodsBeforeObserving = 6;
@@ -192,12 +193,29 @@ class Lobby {
   absl::StatusOr<Survey> AskPeers(const Situation& situation) {
     if (situation.own.cluster_id() != 0) {
       if (situation.own.state() == joining::Standing::UNREADABLE) return inquiry_.Ask(situation, nullptr);
-      const raftpb::PeerHello hello = data_.Hello(situation.own);
-      return inquiry_.Ask(situation, &hello);
+      return AskAsMember(situation, data_.Hello(situation.own));
     }
     if (situation.flags.joins) return Survey();  // The applicant plans its own rounds.
     if (!situation.flags.expects_cluster && config_.advertise_peer_urls_given) KEEL_RETURN_IF_ERROR(ListenForCallers());
     return inquiry_.Ask(situation, nullptr);
+  }
+
+  // Voters that start together elect a leader at once. If they are retired hosts or older copies, their cluster may be
+  // calling one of them from addresses that none of them knows. So they first listen, and tell each other who calls.
+  absl::StatusOr<Survey> AskAsMember(const Situation& situation, const raftpb::PeerHello& hello) {
+    Survey survey = inquiry_.Ask(situation, &hello);
+    const auto is_led = [&survey] { return absl::c_any_of(survey.answers, std::mem_fn(&joining::Standing::leads)); };
+    const bool could_elect = HasAdmittedState(situation.own) && situation.own.voters_size() > 1 && !config_.drill;
+    if (!could_elect || is_led() || port_.is_open() || !options_.on_wait) return survey;
+    KEEL_RETURN_IF_ERROR(port_.Open(Tls()));
+    const absl::Time end = Clock::Real().Now() + std::clamp(absl::Milliseconds(config_.election_ms) / 4,
+                                                            kListenForCallers, kListenOnSlowNetwork);
+    for (bool is_last = false; !is_last && !is_led();) {
+      absl::SleepFor(kLobbyPauseMin);
+      is_last = Clock::Real().Now() >= end;
+      survey = inquiry_.Ask(situation, &hello);
+    }
+    return survey;
   }
 
   absl::Status CarryOut(const Decision& decision, const Situation& situation, const Survey& survey) {
@@ -496,7 +514,7 @@ class Lobby {
   absl::Status ListenForCallers() {
     if (port_.is_open() || !options_.on_wait) return absl::OkStatus();
     KEEL_RETURN_IF_ERROR(port_.Open(Tls()));
-    absl::SleepFor(kListenBeforeFounding);
+    absl::SleepFor(kListenForCallers);
     return absl::OkStatus();
   }
 

@@ -362,7 +362,8 @@ class TwoSidesTest(OutageCase):
             member.launch()
         self.assertFalse(self.has(c))
 
-    def test_a_side_that_has_stopped_takes_no_copy_of_its_rival_for_that_rival(self):
+    def move_a_majority(self):
+        """Returns three stopped members, and the copies of the first two, which serve at other addresses."""
         retired = self.launch(*self.static(3))
         self.put(retired[0], "early")
         for member in retired:
@@ -374,6 +375,20 @@ class TwoSidesTest(OutageCase):
         self.launch(*moved)
         for _ in range(30):
             self.put(moved[0])
+        return retired, moved
+
+    def test_retired_hosts_that_start_together_with_a_member_never_serve(self):
+        (a, b, c), _ = self.move_a_majority()
+        for member in a, b, c:
+            member.set("--election-timeout=8000")  # They then listen for 2 s, which is enough on a busy machine.
+            member.launch()
+        for member in a, b:
+            self.wait(lambda member=member: member.process.poll() is not None or "stops serving" in member.log())
+            self.assertNotIn("elected leader", member.log()[member.log_start :])
+        self.assertTrue(self.has(c))
+
+    def test_a_side_that_has_stopped_takes_no_copy_of_its_rival_for_that_rival(self):
+        retired, moved = self.move_a_majority()
         for member in moved:
             member.pause()
         self.put(self.launch(*retired)[0], "other side")
