@@ -177,7 +177,8 @@ bool IsSuggestionOfMemberAdd(const Flag& flag, const Environment& environment) {
 // Returns an unknown key or variable in the form of a flag's name.
 std::string SpelledAsFlag(const std::string& key) {
   const std::string spelled = absl::StrReplaceAll(absl::AsciiStrToLower(key), {{"_", "-"}});
-  return spelled.starts_with("etcd-") || spelled.starts_with("keel-") ? spelled.substr(spelled.find('-') + 1) : spelled;
+  const bool has_prefix = spelled.starts_with("etcd-") || spelled.starts_with("keel-") || spelled.starts_with("keeld-");
+  return has_prefix ? spelled.substr(spelled.find('-') + 1) : spelled;
 }
 
 // Returns the setting that `spelled` is a typo of, or an empty string. A typo counts only if it puts data at risk,
@@ -190,6 +191,41 @@ std::string RiskySettingNear(const std::string& spelled) {
       return name;
   }
   return "";
+}
+
+// Returns the variables that look like settings of keeld, whether or not they are any.
+std::vector<std::string> SettingLikeVariables(const Environment& environment) {
+  std::vector<std::string> names;
+  for (const auto& [name, value] : environment) {
+    const bool has_prefix =
+        absl::StartsWith(name, kEnvironmentPrefix) || name.starts_with("KEEL_") || name.starts_with("KEELD_");
+    if (has_prefix && !name.starts_with("KEEL_DEFAULT_") && !Unwrap(value).empty()) names.push_back(name);
+  }
+  return names;
+}
+
+// The process would otherwise be the real member, or count as that member at a new address.
+absl::Status RefuseMistypedDrillVariable(const Environment& environment, const server::Config& config) {
+  for (const std::string& name : SettingLikeVariables(environment)) {
+    if (!config.drill && TypingErrors(SpelledAsFlag(name), "drill") <= 1 &&
+        ReadBool(environment.at(name)).value_or(false))
+      return absl::FailedPreconditionError(absl::StrCat(name, " is no setting; write ETCD_DRILL, or unset it"));
+  }
+  return absl::OkStatus();
+}
+
+// A start that ignores a setting goes on, as etcd does. But it must not remove files that the setting was to keep.
+void HoldRetention(const std::vector<std::string>& ignored, CommandLine* line) {
+  const auto meant = std::ranges::find_if(ignored, [](const std::string& name) {
+    const std::string spelled = SpelledAsFlag(name);
+    return RiskySettingNear(spelled) == "archive-retention" || spelled == "archive" || spelled == "retention" ||
+           (spelled.contains("archiv") && spelled.contains("reten"));
+  });
+  if (meant == ignored.end() || line->config.archive_dir.empty()) return;
+  line->config.archive_retention = absl::ZeroDuration();
+  line->warnings.push_back(absl::StrCat(
+      "the archive keeps all its files, because ", *meant,
+      " may be meant as its retention, and is ignored; set archive-retention once, in the file if there is one"));
 }
 
 absl::Status ApplyEnvironment(const Environment& environment, const std::vector<Given>& given, CommandLine* line) {
@@ -222,7 +258,9 @@ absl::Status ApplyEnvironment(const Environment& environment, const std::vector<
   for (const auto& [name, value] : environment) {
     const bool is_unknown = absl::StartsWith(name, kEnvironmentPrefix) && known.count(name) == 0;
     if (is_unknown) line->warnings.push_back(absl::StrCat("unrecognized environment variable: ", name));
-    if (line->action != CommandLine::Action::kCheck || !(is_unknown || name.starts_with("KEEL_"))) continue;
+    if (line->action != CommandLine::Action::kCheck ||
+        !(is_unknown || name.starts_with("KEEL_") || name.starts_with("KEELD_")))
+      continue;
     // A script may pass a variable of its own on as a flag.
     const std::string meant = RiskySettingNear(SpelledAsFlag(name));
     if (!meant.empty() && !environment.contains(EnvironmentName(meant)) &&
@@ -230,6 +268,10 @@ absl::Status ApplyEnvironment(const Environment& environment, const std::vector<
       return absl::FailedPreconditionError(
           absl::StrCat("a start would ignore ", name, "; write ", EnvironmentName(meant)));
   }
+  const std::vector<std::string> variables = SettingLikeVariables(environment);
+  if (std::ranges::count(variables, EnvironmentName("archive-retention")) == 0 &&
+      std::ranges::none_of(given, [](const Given& each) { return each.flag->name == "archive-retention"; }))
+    HoldRetention(variables, line);
   return absl::OkStatus();
 }
 
@@ -252,7 +294,8 @@ std::string MeantSetting(const std::string& key) {
   return spelled != "config-file" && FindFlag(spelled) != nullptr ? spelled : RiskySettingNear(spelled);
 }
 
-absl::Status ApplyFile(const std::string& path, CommandLine* line) {
+// `ignored` names the flags and variables that the file replaces.
+absl::Status ApplyFile(const std::string& path, std::vector<std::string> ignored, CommandLine* line) {
   const auto file = ReadConfigFile(path);
   if (!file.ok()) {
     return absl::FailedPreconditionError(absl::StrCat("configuration file ", path, ": ", file.status().message()));
@@ -282,6 +325,13 @@ absl::Status ApplyFile(const std::string& path, CommandLine* line) {
     KEEL_RETURN_IF_ERROR(
         Apply({flag, name, value}, absl::StrCat(path, ": ", name), absl::StatusCode::kFailedPrecondition, line));
   }
+  std::set<std::string> retentions;
+  for (const auto& [name, value] : file->settings) {
+    if (name == "archive-retention") retentions.insert(value);
+  }
+  ignored.insert(ignored.end(), file->unknown_keys.begin(), file->unknown_keys.end());
+  if (retentions.empty()) HoldRetention(ignored, line);
+  if (retentions.size() > 1) HoldRetention({"another archive-retention"}, line);
   if (line->action == CommandLine::Action::kRun) {
     line->warnings.push_back(absl::StrCat("read ", path, "; other flags and environment variables are ignored"));
   }
@@ -308,7 +358,9 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
   if (line.action == CommandLine::Action::kHelp || line.action == CommandLine::Action::kVersion) return line;
   if (const std::string path = ConfigFilePath(given, environment); !path.empty()) {
     line.config.settings_file = path;
-    KEEL_RETURN_IF_ERROR(ApplyFile(path, &line));
+    std::vector<std::string> ignored = SettingLikeVariables(environment);
+    for (const Given& setting : given) ignored.push_back(absl::StrCat("--", ToAbsl(setting.flag->name)));
+    KEEL_RETURN_IF_ERROR(ApplyFile(path, std::move(ignored), &line));
     // Without that flag, the process would be the real member.
     const bool asks_for_drill = environment.contains(EnvironmentName("drill")) ||
                                 std::ranges::any_of(given, [](const Given& each) { return each.flag->name == "drill"; });
@@ -317,6 +369,7 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
           "--drill would be ignored beside the configuration file ", path,
           "; start the drill with flags alone, or with a file of its own that has `drill: true`"));
     }
+    KEEL_RETURN_IF_ERROR(RefuseMistypedDrillVariable(environment, line.config));
     for (const Given& setting : given) {
       if (line.action == CommandLine::Action::kCheck && setting.flag->name != "config-file")
         line.warnings.push_back(absl::StrCat("--", ToAbsl(setting.flag->name), " is ignored, because there is a file"));
@@ -328,6 +381,7 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
     KEEL_RETURN_IF_ERROR(Apply(setting, absl::StrCat("-", setting.written), absl::StatusCode::kInvalidArgument, &line));
   }
   KEEL_RETURN_IF_ERROR(ApplyEnvironment(environment, given, &line));
+  KEEL_RETURN_IF_ERROR(RefuseMistypedDrillVariable(environment, line.config));
   return line;
 }
 

@@ -128,6 +128,36 @@ TEST(ConfigFileTest, ATypoThatPutsDataAtRiskIsRefused) {
   std::remove(path.c_str());
 }
 
+TEST(ConfigFileTest, ARetentionThatIsIgnoredRemovesNothing) {
+  const std::string path = absl::StrCat(::testing::TempDir(), "keel-retention-", getpid(), ".yaml");
+  const auto hours = [&path](const char* text, std::vector<std::string> args = {}, const Environment& variables = {}) {
+    std::ofstream(path) << "archive-dir: a\n" << text;
+    args.push_back(*text != '\0' ? "--config-file=" + path : "--archive-dir=a");
+    return absl::ToInt64Hours(ParseCommandLine(args, variables).value().config.archive_retention);
+  };
+  for (const char* const text : {"archive-retension: 720h", "archive: {retention: 720h}", "archive-retention-days: 30",
+                                 "archive-retention: 720h\narchive-retention: 1h"})
+    EXPECT_EQ(hours(text), 0) << text;
+  EXPECT_EQ(hours("name: n", {"--archive-retention=720h"}), 0);
+  EXPECT_EQ(hours("name: n", {}, {{"ETCD_ARCHIVE_RETENTION", "720h"}}), 0);
+  for (const char* const name : {"ETCD_ARCHIVE_RETENTON", "KEEL_ARCHIVE_RETENTION", "KEELD_ARCHIVE_RETENTION"}) {
+    EXPECT_EQ(hours("", {}, {{name, "720h"}}), 0) << name;
+    EXPECT_EQ(hours("", {"--archive-retention=720h"}, {{name, "720h"}}), 720) << name;
+  }
+  EXPECT_EQ(hours("archive-retention: 720h", {"--archive-retention=1h"}), 720);
+  EXPECT_EQ(hours("log-levels: info", {}, {{"ETCD_AUTO_COMPACTION_RETENTION", "1h"}}), 168);
+  EXPECT_EQ(hours("", {}, {{"KEEL_DEFAULT_ARCHIVE_RETENTION", "720h"}}), 720);
+  std::remove(path.c_str());
+}
+
+TEST(ConfigFileTest, AMistypedDrillVariableStartsNoMember) {
+  for (const char* const name : {"ETCD_DRIL", "KEEL_DRILL", "KEELD_DRILL"}) {
+    EXPECT_THAT(std::string(ParseCommandLine({}, {{name, "true"}}).status().message()), HasSubstr("write ETCD_DRILL"));
+    EXPECT_TRUE(ParseCommandLine({"--drill"}, {{name, "true"}}).ok());
+    EXPECT_TRUE(ParseCommandLine({}, {{name, "false"}}).ok());
+  }
+}
+
 TEST(ConfigFileTest, AMistypedKeyIsWarnedOfByName) {
   const std::string path = absl::StrCat(::testing::TempDir(), "keel-mistyped-", getpid(), ".yaml");
   std::ofstream(path) << "name: n1\ndata_dir: /var/lib/keel\nsocket-options: {reuse_port: true}\nempty:\n";
