@@ -87,4 +87,13 @@ int64_t RevisionLeftInArchives(const FirstData& data, const Survey& others) {
   return revision;
 }
 
+int64_t RevisionOwedByLeftoverRestore(const FirstData& data, const Survey& others) {
+  int64_t served = data.source.served_revision();
+  for (const joining::Standing& other : others.answers)
+    served = std::max(served, other.restore_source().served_revision());
+  if (served == 0 || data.repeats_restore) return 0;
+  // An archive may lack the last moments before any outage, and is named in the flags for just that case.
+  return std::max(data.source.backup_id() != 0 ? served : 0, RevisionLeftInArchives(data, others));
+}
+
 }  // namespace keel::server

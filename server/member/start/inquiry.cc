@@ -170,6 +170,7 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
                                              : "; the token that is set now is another one";
     const bool is_in_order = set.empty() || (!valid.empty() && valid == way->token && has_same_promise);
     LimitToken(&*way);
+    if (!is_in_order) way->advice += remark;
     labels = {{"member", way->member.name()},
               {"file", config_.recover_file},
               {"term", absl::StrCat(way->member.last_term())},
@@ -181,7 +182,7 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
               {"advice", way->advice}};
     if (!way->token.empty()) labels["token"] = way->token;
     const std::optional<VolumeNote> successor = FindSuccessorPath(config_, situation.own);
-    outage_log_.Say(absl::StrCat(way->finding, ". What to do: ", way->advice, is_in_order ? "" : remark,
+    outage_log_.Say(absl::StrCat(way->finding, ". What to do: ", way->advice,
                                  successor.has_value() ? "; the latest directory here is " + successor->real_dir : "",
                                  survey.silent.empty() ? "" : "; " + survey.silent.front()));
   }
@@ -214,8 +215,8 @@ void Inquiry::LookAtArchive(ArchiveQuestion question, const std::string& restore
     if (!question.place.empty()) *reach = FindArchiveReach(question);
     *source = DescribeRestoreSource(restore_from);
   };
-  archive_looks_.Run(look, [this, reach, source, began, asked_for = question.directories] {
-    source->set_is_spent(HasServedBeyond(config_, *source));
+  archive_looks_.Run(look, [this, reach, source, began, restore_from, asked_for = question.directories] {
+    if (!restore_from.empty()) DescribeEarlierUse(config_, source.get());
     const absl::Time now = Clock::Real().Now();
     absl::MutexLock report_lock(&mu_);
     archive_reach_ = *reach;

@@ -452,7 +452,7 @@ class Lobby {
     } else if (config_.restore_from.empty()) {
       return Found(nullptr);
     } else {
-      const absl::Status restored = RestoreFirstState(config_, RevisionLeftInArchives(found, survey), &gone_back_);
+      const absl::Status restored = RestoreFirstState(config_, found, survey, &gone_back_);
       if (restored.ok()) return absl::OkStatus();
       KEEL_RETURN_IF_ERROR(Wait(situation, kNotRestored, restored.message()));
     }

@@ -181,12 +181,16 @@ bool MayFormEmpty(const Config& config) {
   return config.form_empty && HasFreshConsent(config, ReadVolumeNote(config).value_or(VolumeNote()));
 }
 
-bool HasServedBeyond(const Config& config, const joining::RestoreSource& source) {
+void DescribeEarlierUse(const Config& config, joining::RestoreSource* source) {
   const std::optional<VolumeNote> note = ReadVolumeNote(config);
-  if (!note.has_value() || HasFreshConsent(config, *note)) return false;
-  if (source.backup_id() != 0) return note->backup_id == 0 || note->backup_id == source.backup_id();
-  return config.restore_from != config.archive_dir && source.archive_revision() != 0 &&
-         source.archive_revision() < note->rollback_revision;
+  if (!note.has_value() || HasFreshConsent(config, *note)) return;
+  source->set_served_revision(std::max<int64_t>(note->restored_revision, 1));
+  if (source->backup_id() != 0) {
+    source->set_is_spent(note->backup_id == 0 || note->backup_id == source->backup_id());
+  } else {
+    source->set_is_spent(config.restore_from != config.archive_dir && source->archive_revision() != 0 &&
+                         source->archive_revision() < note->rollback_revision);
+  }
 }
 
 void WarnOfSpentConsent(const Config& config) {

@@ -76,9 +76,9 @@ bool NoteForce(const Config& config);
 std::set<std::string> FormerPeers(const Config& config);
 // Returns true if the member has --form-empty, and has not served with that flag in its last run.
 bool MayFormEmpty(const Config& config);
-// Returns true if the member's last run had this --restore-from too, and its `source` has not kept up: it is the same
-// backup, or an archive into which the restored cluster has not written.
-bool HasServedBeyond(const Config& config, const joining::RestoreSource& source);
+// Completes `source` if the member's last run had this --restore-from too. It is spent if it has not kept up: it is the
+// same backup, or an archive into which the restored cluster has not written.
+void DescribeEarlierUse(const Config& config, joining::RestoreSource* source);
 // Logs how to go on if FormerPeers() or MayFormEmpty() ignores a flag of an empty member.
 void WarnOfSpentConsent(const Config& config);
 

@@ -390,6 +390,21 @@ class ArchivesTest(OutageCase):
         os.rename("newer", "backup")
         self.assertTrue(self.has(c))
 
+    def test_a_job_that_renews_the_backup_does_not_renew_a_leftover_flag(self):
+        (source,) = self.launch(*self.static(1))
+        for flags in (), ("--archive-dir=archive", "--archive-interval=100ms"):
+            source.do("snapshot", "save", "backup")
+            (a,) = self.launch(*self.members(1, "--restore-from=backup", *flags, size=1))
+            self.put(a, "early")
+            a.do("snapshot", "save", "backup")
+            self.put(a)
+            a.stop()
+            lose(a)
+            a.launch()
+            self.says(a, "the flag is left over from the last run")
+            restart(a, "--repeat-restore")
+            self.assertEqual((self.has(a, "early"), self.has(a)), (True, False))
+
     def test_a_leftover_flag_restores_only_an_archive_that_has_kept_up(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
         self.archive(a, "early")

@@ -101,6 +101,7 @@ class HealingTest(JoinCase):
         b.stop()
         c.stop()
         self.wait(lambda: "the token that is set now is another one" in a.log())
+        self.wait(lambda: "the token that is set now is another one" in a.ctl("--command-timeout=1s", "doctor").text)
         self.assertEqual(voters(a), 3)
 
     def test_a_backup_is_restored_once_by_forming(self):
