@@ -220,10 +220,14 @@ class StartRules {
                                  "member and disable it")},
             *twin);
       }
+      // A copy that has never had a leader has not taken the member's place.
+      if (!twin->has_leader() && LogEnd(own_) == LogEnd(*twin) && IsListedWhereItRuns(*twin, own_))
+        return Decision{kWait, runs + ", on a copy that has not served; stop that one, or this one if it has moved"};
       if (HidesLog(*twin) || LogEnd(own_) <= LogEnd(*twin)) return Decision{kMarkCopy, runs};
       return Decision{kWait, runs + ", but on a copy that lacks entries of this directory; stop that one to keep them"};
     }
-    if (!now_.record.is_copy() || (twin == nullptr && IsForced() && Objection().empty())) return std::nullopt;
+    if (!now_.record.is_copy()) return std::nullopt;
+    if (twin == nullptr && (own_.is_outdated() || (IsForced() && Objection().empty()))) return std::nullopt;
     return Decision{kRefuse,
                     "the data directory is a copy of a member that was found running elsewhere; start it with --drill "
                     "(docs/outage.md), or give this member an empty directory"};
@@ -449,6 +453,12 @@ class StartRules {
     }
     if (AsksToRecover() && IsLastResort()) return std::nullopt;
     if (flags_.joins) return JoinAnew("the data directory is an older copy");
+    if (now_.record.is_copy()) {
+      const std::string why = "a copy of the data directory has taken this member's place at another address";
+      return Leader() != nullptr ? Decision{kRefuse, absl::StrCat(why, "; start that one, unless it is lost. ",
+                                                                  storage::kLostMemberAdvice)}
+                                 : Decision{kWait, why + "; start that one, or follow `keelctl doctor`"};
+    }
     return Decision{kRefuse, "start this member on its latest directory, unless that is lost; " + now_.damage};
   }
 
@@ -600,6 +610,9 @@ class StartRules {
   }
   Decision Lost(const char* advice) const {
     std::string reason = absl::StrCat(now_.damage, ". ", advice);
+    if (own_.log() != Standing::SOUND)
+      reason +=
+          ". If the log has been moved or copied, first check that --wal-dir and the link `log` name the latest one";
     if (own_.archived_index() > 0) absl::StrAppend(&reason, ". The archive reaches entry ", own_.archived_index());
     if (HasLogForRestore(own_)) absl::StrAppend(&reason, ". To lose least, ", HowToUseLog(own_, {}, own_));
     if (HasStateToSalvage(own_)) absl::StrAppend(&reason, ". Otherwise ", HowToUseDamagedState(own_, {}, nullptr));
@@ -639,6 +652,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_refused_term();
   record->clear_is_superseded();
   record->clear_is_outdated();
+  record->clear_is_copy();
   record->clear_witness();
   record->clear_witnessed_index();
   record->clear_has_yielded();

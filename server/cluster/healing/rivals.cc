@@ -15,12 +15,6 @@ bool Claims(const joining::Standing& lister, const joining::Standing& process) {
   });
 }
 
-bool IsListedWhereItRuns(const joining::Standing& lister, const joining::Standing& process) {
-  return absl::c_any_of(lister.members(), [&process](const joining::Standing::Member& listed) {
-    return listed.id() == process.member_id() && IsAt(listed, process);
-  });
-}
-
 bool ClaimsMemberOf(const joining::Standing& lister, const Fellows& side) {
   // The first member of a side to stop may be the only one that the rival lists.
   return absl::c_any_of(side.all(), [&lister](const auto* member) {

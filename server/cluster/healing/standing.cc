@@ -101,7 +101,10 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
   standing->set_has_yielded(record.has_yielded() && !record.is_superseded());
   if (record.is_superseded()) standing->set_is_superseded(true);
   if (record.is_superseded()) standing->clear_is_set_back();
-  if (record.leaves() || record.is_copy()) standing->set_is_outside(true);
+  // A directory at the member's own address is the original, and may be all that is left once its copy is switched off.
+  const bool is_displaced = record.is_copy() && IsListedWhereItRuns(*standing, *standing);
+  if (is_displaced) standing->set_is_outdated(true);
+  if (record.leaves() || (record.is_copy() && !is_displaced)) standing->set_is_outside(true);
   if (record.has_former_data()) *standing->mutable_former_data() = record.former_data();
   if (standing->is_outside() && HasAdmittedState(*standing)) *standing->mutable_former_data() = EndOfData(*standing);
   if (!HasState(*standing)) standing->clear_loss_token();
@@ -123,6 +126,12 @@ joining::Recovery EndOfData(const Standing& member) {
 
 bool IsAt(const Standing::Member& listed, const Standing& process) {
   return absl::c_find_first_of(listed.peer_urls(), process.peer_urls()) != listed.peer_urls().end();
+}
+
+bool IsListedWhereItRuns(const Standing& lister, const Standing& process) {
+  return absl::c_any_of(lister.members(), [&process](const Standing::Member& listed) {
+    return listed.id() == process.member_id() && IsAt(listed, process);
+  });
 }
 
 std::vector<std::string> BarredVoters(const Standing& own, const Survey& survey) {

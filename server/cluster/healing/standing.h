@@ -54,6 +54,8 @@ inline std::pair<uint64_t, uint64_t> LogEnd(const joining::Recovery& end) {
 joining::Recovery EndOfData(const joining::Standing& member);
 // Returns true if the process runs at a peer URL of the listed member.
 bool IsAt(const joining::Standing::Member& listed, const joining::Standing& process);
+// Returns true if `lister` has the member of `process` at one of that process's peer URLs.
+bool IsListedWhereItRuns(const joining::Standing& lister, const joining::Standing& process);
 // Returns true if no founding has admitted the directory yet. A cluster that 0.1 has founded has the founding id zero.
 bool AwaitsAdmission(const joining::Standing& member);
 // Returns true if the directory holds a backup, and has not taken part in a cluster yet.

@@ -51,8 +51,12 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
     remedies.emplace_back("bring back any other members");
   for (const joining::Standing* const member : fellows.all()) {
     if (member->state() == joining::Standing::MISSING) remedies.push_back("mount the state of " + member->name());
-    if (member->is_outdated() || member->successor_index() != 0)
-      remedies.push_back("start " + member->name() + " on its latest directory");
+    if (member->is_outdated() || member->successor_index() != 0) {
+      const auto seat = std::ranges::find(listed, member->member_id(), &joining::Standing::Member::id);
+      const bool has_moved = seat != listed.end() && !IsAt(*seat, *member);
+      remedies.push_back(absl::StrCat("start ", member->name(), " on its latest directory",
+                                      has_moved ? " at " + absl::StrJoin(seat->peer_urls(), ",") : ""));
+    }
     if (member->log() == joining::Standing::MISSING) remedies.push_back("mount the log of " + member->name());
   }
   std::ranges::sort(remedies);

@@ -8,6 +8,7 @@
 #include "absl/synchronization/blocking_counter.h"
 #include "base/random.h"
 #include "server/cluster/healing/known_urls.h"
+#include "server/cluster/healing/standing.h"
 #include "server/cluster/peer/member_forward.h"
 #include "server/transport/net/name_lookup.h"
 
@@ -50,6 +51,15 @@ bool IsTlsRefusal(const absl::Status& status) {
   return absl::IsUnauthenticated(status) || absl::StrContains(status.message(), " alert ");
 }
 
+// Copies of a cluster's volumes know only the originals' addresses. If an original that is still starting told them of
+// each other, they would elect a leader, and take the originals' places.
+bool MayTellOfCallers(const joining::Standing& own, const joining::Request& request) {
+  return !own.waits() || !CanVote(own) || absl::c_none_of(own.members(), [&request](const auto& listed) {
+    return listed.id() == request.member_id() &&
+           absl::c_find_first_of(listed.peer_urls(), request.peer_urls()) == listed.peer_urls().end();
+  });
+}
+
 }  // namespace
 
 JoinPeers::JoinPeers(Options options) : options_(std::move(options)), process_(Random::EntropySeed()) {}
@@ -62,10 +72,12 @@ void JoinPeers::AddTo(RpcMethods* methods, const Serve& serve, const PeerCallObs
       if (joins != (request.kind() == joining::Request::JOIN))
         return answer(absl::InvalidArgumentError("the request is for another method"));
       serve(request, deadline,
-            [process = process_, callers = NoteCaller(request), answer](absl::StatusOr<joining::Standing> standing) {
+            [process = process_, callers = NoteCaller(request), request,
+             answer](absl::StatusOr<joining::Standing> standing) {
               if (standing.ok()) {
                 standing->set_process(process);
-                standing->mutable_caller_urls()->Add(callers.begin(), callers.end());
+                if (MayTellOfCallers(*standing, request))
+                  standing->mutable_caller_urls()->Add(callers.begin(), callers.end());
               }
               answer(std::move(standing));
             });

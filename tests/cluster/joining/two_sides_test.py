@@ -387,6 +387,55 @@ class TwoSidesTest(OutageCase):
             self.assertNotIn("elected leader", member.log()[member.log_start :])
         self.assertTrue(self.has(c))
 
+    def cold_copies(self, kind):
+        """Returns three stopped members, and members at other addresses that have copies of their directories."""
+        originals = self.launch(*(self.static(3) if kind == "static" else self.members(3, *QUICK)))
+        self.put(originals[0], "early")
+        clones = self.static(3) if kind == "static" else self.members(3, *QUICK)
+        for original in originals:
+            original.stop()
+        for original, clone in zip(originals, clones):
+            shutil.copytree(original.name, clone.name)
+            clone.set(f"--name={original.settings['name']}")
+        return originals, clones
+
+    def test_originals_wait_for_the_end_of_copies_that_have_not_served(self):
+        for kind, flag in ("static", "initial-cluster"), ("joining", "join"):
+            originals, clones = self.cold_copies(kind)
+            for original, clone in zip(originals, clones):
+                clone.set(f"--{flag}={original.settings[flag]}")
+                clone.launch()
+            for clone in clones:
+                self.says(clone, "the quorum is lost")
+            for original in originals:
+                original.set("--election-timeout=8000")
+                original.launch()
+                self.says(original, "on a copy that has not served")
+            self.assertEqual(["elected leader" in clone.log() for clone in clones], [False] * 3)
+            kill(*clones)
+            self.assertTrue(self.has(originals[0], "early"))
+
+    def test_originals_that_copies_have_displaced_go_on_with_a_token(self):
+        for kind, flag, label in ("static", "initial-cluster", "copy="), ("joining", "join", ""):
+            originals, clones = self.cold_copies(kind)
+            self.put(self.launch(*clones)[0], "other side")
+            for original, clone in zip(originals, clones):
+                peers = original.settings[flag]
+                original.set(f"--{flag}={peers},{label}{clone.peer_url}")  # So it finds its copy.
+                self.refuses(original, "was found running elsewhere")
+                original.set(f"--{flag}={peers}")
+            kill(*clones)
+            for original in originals:
+                original.launch()
+            name, token = self.advice(r"on its latest directory.* restart (\S+) with (--recover=\S+)", *originals).groups()
+            (chosen,) = (original for original in originals if original.settings["name"] == name)
+            chosen.set(token)
+            for _ in range(2):
+                chosen.stop()
+                self.assertTrue(self.has(*self.launch(chosen), "early"))
+            if kind == "joining":
+                self.ready(*originals)
+
     def test_a_side_that_has_stopped_takes_no_copy_of_its_rival_for_that_rival(self):
         retired, moved = self.move_a_majority()
         for member in moved:
