@@ -12,6 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
 #include "base/did_you_mean.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
@@ -176,7 +177,7 @@ bool IsSuggestionOfMemberAdd(const Flag& flag, const Environment& environment) {
 
 // Returns an unknown key or variable in the form of a flag's name.
 std::string SpelledAsFlag(const std::string& key) {
-  const std::string spelled = absl::StrReplaceAll(absl::AsciiStrToLower(key), {{"_", "-"}});
+  const std::string spelled = absl::StrReplaceAll(absl::AsciiStrToLower(absl::StripPrefix(key, "--")), {{"_", "-"}});
   const bool has_prefix = spelled.starts_with("etcd-") || spelled.starts_with("keel-") || spelled.starts_with("keeld-");
   return has_prefix ? spelled.substr(spelled.find('-') + 1) : spelled;
 }
@@ -214,18 +215,31 @@ absl::Status RefuseMistypedDrillVariable(const Environment& environment, const s
   return absl::OkStatus();
 }
 
+// Returns the first of the keys, flags or variables that may be meant as the risky `setting`, or an empty string.
+std::string FindMeantAs(const char* setting, const std::vector<std::string>& names) {
+  const auto meant = std::ranges::find_if(
+      names, [setting](const std::string& name) { return RiskySettingNear(SpelledAsFlag(name)) == setting; });
+  return meant != names.end() ? *meant : "";
+}
+
 // A start that ignores a setting goes on, as etcd does. But it must not remove files that the setting was to keep.
-void HoldRetention(const std::vector<std::string>& ignored, CommandLine* line) {
-  const auto meant = std::ranges::find_if(ignored, [](const std::string& name) {
-    const std::string spelled = SpelledAsFlag(name);
-    return RiskySettingNear(spelled) == "archive-retention" || spelled == "archive" || spelled == "retention" ||
-           (spelled.contains("archiv") && spelled.contains("reten"));
-  });
-  if (meant == ignored.end() || line->config.archive_dir.empty()) return;
+void HoldRetention(const std::string& ignored, CommandLine* line) {
+  if (ignored.empty() || line->config.archive_dir.empty()) return;
   line->config.archive_retention = absl::ZeroDuration();
   line->warnings.push_back(absl::StrCat(
-      "the archive keeps all its files, because ", *meant,
+      "the archive keeps all its files, because ", ignored,
       " may be meant as its retention, and is ignored; set archive-retention once, in the file if there is one"));
+}
+
+// Nor must it begin empty where the setting was to restore the data.
+absl::Status RefuseIgnoredRestore(const std::vector<std::string>& ignored, const server::Config& config) {
+  const std::string meant = FindMeantAs("restore-from", ignored);
+  const std::string dir = config.data_dir.empty() ? config.name + ".keel" : config.data_dir;
+  if (meant.empty() || !config.restore_from.empty() || storage::DataDir::HasIdentity(dir).value_or(true))
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the data directory is empty, and ", meant, " would be ignored; remove it, or write ",
+                   config.settings_file.empty() ? "ETCD_RESTORE_FROM" : "restore-from into " + config.settings_file));
 }
 
 absl::Status ApplyEnvironment(const Environment& environment, const std::vector<Given>& given, CommandLine* line) {
@@ -271,8 +285,8 @@ absl::Status ApplyEnvironment(const Environment& environment, const std::vector<
   const std::vector<std::string> variables = SettingLikeVariables(environment);
   if (std::ranges::count(variables, EnvironmentName("archive-retention")) == 0 &&
       std::ranges::none_of(given, [](const Given& each) { return each.flag->name == "archive-retention"; }))
-    HoldRetention(variables, line);
-  return absl::OkStatus();
+    HoldRetention(FindMeantAs("archive-retention", variables), line);
+  return RefuseIgnoredRestore(variables, line->config);
 }
 
 // The configuration file that flag or environment names; empty: none.
@@ -330,8 +344,13 @@ absl::Status ApplyFile(const std::string& path, std::vector<std::string> ignored
     if (name == "archive-retention") retentions.insert(value);
   }
   ignored.insert(ignored.end(), file->unknown_keys.begin(), file->unknown_keys.end());
-  if (retentions.empty()) HoldRetention(ignored, line);
-  if (retentions.size() > 1) HoldRetention({"another archive-retention"}, line);
+  std::string retention = FindMeantAs("archive-retention", ignored);
+  for (const std::string& key : file->unknown_keys) {
+    const std::string spelled = SpelledAsFlag(key);
+    if (spelled.starts_with("archiv") || (spelled.contains("reten") && !spelled.contains("compact"))) retention = key;
+  }
+  if (retentions.size() != 1) HoldRetention(retentions.empty() ? retention : "one of two values", line);
+  KEEL_RETURN_IF_ERROR(RefuseIgnoredRestore(ignored, line->config));
   if (line->action == CommandLine::Action::kRun) {
     line->warnings.push_back(absl::StrCat("read ", path, "; other flags and environment variables are ignored"));
   }
@@ -371,7 +390,7 @@ absl::StatusOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arg
     }
     KEEL_RETURN_IF_ERROR(RefuseMistypedDrillVariable(environment, line.config));
     for (const Given& setting : given) {
-      if (line.action == CommandLine::Action::kCheck && setting.flag->name != "config-file")
+      if (setting.flag->name != "config-file")
         line.warnings.push_back(absl::StrCat("--", ToAbsl(setting.flag->name), " is ignored, because there is a file"));
     }
     return line;

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <filesystem>
 #include <fstream>
 
 #include "absl/strings/str_cat.h"
@@ -135,8 +136,8 @@ TEST(ConfigFileTest, ARetentionThatIsIgnoredRemovesNothing) {
     args.push_back(*text != '\0' ? "--config-file=" + path : "--archive-dir=a");
     return absl::ToInt64Hours(ParseCommandLine(args, variables).value().config.archive_retention);
   };
-  for (const char* const text : {"archive-retension: 720h", "archive: {retention: 720h}", "archive-retention-days: 30",
-                                 "archive-retention: 720h\narchive-retention: 1h"})
+  for (const char* const text : {"archive-retension: 720h", "archive: {retention: 720h}", "archive-keep: 30",
+                                 "backup-retention: 720h", "archive-retention: 720h\narchive-retention: 1h"})
     EXPECT_EQ(hours(text), 0) << text;
   EXPECT_EQ(hours("name: n", {"--archive-retention=720h"}), 0);
   EXPECT_EQ(hours("name: n", {}, {{"ETCD_ARCHIVE_RETENTION", "720h"}}), 0);
@@ -146,8 +147,28 @@ TEST(ConfigFileTest, ARetentionThatIsIgnoredRemovesNothing) {
   }
   EXPECT_EQ(hours("archive-retention: 720h", {"--archive-retention=1h"}), 720);
   EXPECT_EQ(hours("log-levels: info", {}, {{"ETCD_AUTO_COMPACTION_RETENTION", "1h"}}), 168);
+  EXPECT_EQ(hours("", {}, {{"KEEL_ARCHIVE", "a"}}), 168);
   EXPECT_EQ(hours("", {}, {{"KEEL_DEFAULT_ARCHIVE_RETENTION", "720h"}}), 720);
   std::remove(path.c_str());
+}
+
+TEST(ConfigFileTest, ARestoreThatWouldBeIgnoredBeginsNoEmptyMember) {
+  const std::string dir = absl::StrCat(::testing::TempDir(), "keel-restore-", getpid());
+  const std::string path = dir + "/settings.yaml";
+  std::filesystem::create_directory(dir);
+  const auto error = [&](const char* text, std::vector<std::string> args, const Environment& variables = {}) {
+    std::ofstream(path) << "data-dir: " << dir << "\n" << text;
+    args.push_back(*text != '\0' ? "--config-file=" + path : "--data-dir=" + dir);
+    return std::string(ParseCommandLine(args, variables).status().message());
+  };
+  EXPECT_THAT(error("name: n", {"--restore-from=b"}), HasSubstr("--restore-from would be ignored"));
+  EXPECT_THAT(error("name: n", {}, {{"ETCD_RESTORE_FROM", "b"}}), HasSubstr("restore-from into " + path));
+  EXPECT_THAT(error("restore_from: b", {}), HasSubstr("restore_from would be ignored"));
+  EXPECT_THAT(error("", {}, {{"ETCD_RESTORE_FORM", "b"}}), HasSubstr("write ETCD_RESTORE_FROM"));
+  EXPECT_EQ(error("restore-from: b", {"--restore-from=b"}), "");
+  std::ofstream(dir + "/MEMBER") << "anything";
+  EXPECT_EQ(error("name: n", {"--restore-from=b"}), "");
+  std::filesystem::remove_all(dir);
 }
 
 TEST(ConfigFileTest, AMistypedDrillVariableStartsNoMember) {
