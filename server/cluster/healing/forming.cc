@@ -74,10 +74,11 @@ std::optional<std::string> FindLeftoverRestore(const joining::Standing& own, con
            theirs.archive_revision() == data.source.archive_revision();
   });
   if (data.repeats_restore || (!data.source.is_spent() && spent == others.answers.end())) return std::nullopt;
-  return absl::StrCat("--restore-from is left over, because ", data.source.is_spent() ? own.name() : spent->name(),
-                      " has served with it, and its data lacks the writes since; bring back the members' directories, "
-                      "or name newer data, or restart ",
-                      own.name(), " with --repeat-restore to give those writes up");
+  return absl::StrCat(
+      "--restore-from is left over, because ", data.source.is_spent() ? own.name() : spent->name(),
+      " has served with it, and its data may lack the writes since; bring back the members' directories "
+      "and check --data-dir, or give the flag another value with newer data, or restart ",
+      own.name(), " with --repeat-restore to load this data and give any later writes up");
 }
 
 int64_t RevisionLeftInArchives(const FirstData& data, const Survey& others) {
@@ -85,15 +86,6 @@ int64_t RevisionLeftInArchives(const FirstData& data, const Survey& others) {
   int64_t revision = data.archived_revision;
   for (const joining::Standing& other : others.answers) revision = std::max(revision, other.archived_revision());
   return revision;
-}
-
-int64_t RevisionOwedByLeftoverRestore(const FirstData& data, const Survey& others) {
-  int64_t served = data.source.served_revision();
-  for (const joining::Standing& other : others.answers)
-    served = std::max(served, other.restore_source().served_revision());
-  if (served == 0 || data.repeats_restore) return 0;
-  // An archive may lack the last moments before any outage, and is named in the flags for just that case.
-  return std::max(data.source.backup_id() != 0 ? served : 0, RevisionLeftInArchives(data, others));
 }
 
 }  // namespace keel::server

@@ -38,8 +38,4 @@ std::optional<std::string> FindLeftoverRestore(const joining::Standing& own, con
 // Returns the highest revision in those archives of the members that are not being restored.
 int64_t RevisionLeftInArchives(const FirstData& data, const Survey& others);
 
-// A job that renews the file behind a leftover --restore-from does not renew the operator's consent. Returns the
-// revision that such a source must reach, because the members or their archives have had it. Otherwise returns zero.
-int64_t RevisionOwedByLeftoverRestore(const FirstData& data, const Survey& others);
-
 }  // namespace keel::server

@@ -109,7 +109,7 @@ FirstData LookAtFirstData(const Config& config) {
   FirstData data{.archive_dir = config.archive_dir, .restore_from = config.restore_from};
   if (!config.restore_from.empty()) {
     data.source = DescribeRestoreSource(config.restore_from);
-    DescribeEarlierUse(config, &data.source);
+    data.source.set_is_spent(HasServedBeyond(config, data.source));
     data.repeats_restore = config.repeat_restore;
     if (config.archive_dir == config.restore_from) {
       data.archived_revision = data.source.archive_revision();
@@ -124,8 +124,7 @@ FirstData LookAtFirstData(const Config& config) {
   return data;
 }
 
-absl::Status RestoreFirstState(const Config& config, const FirstData& data, const Survey& others,
-                               std::string* gone_back) {
+absl::Status RestoreFirstState(const Config& config, int64_t archived_revision, std::string* gone_back) {
   std::error_code ignored;
   std::filesystem::remove_all(RestoreWorkDir(config.data_dir), ignored);  // A crash may have left a partial copy.
   KEEL_LOG_INFO("restoring the cluster", {{"restore-from", config.restore_from}});
@@ -136,8 +135,7 @@ absl::Status RestoreFirstState(const Config& config, const FirstData& data, cons
                          .initial_cluster_token = config.initial_cluster_token,
                          .initial_advertise_peer_urls = config.initial_advertise_peer_urls,
                          .advances_revision = true};
-  options.archived_revision = RevisionLeftInArchives(data, others);
-  options.least_revision = RevisionOwedByLeftoverRestore(data, others);
+  options.archived_revision = archived_revision;
   options.identity_files = config.restore_identity;
   KEEL_ASSIGN_OR_RETURN(options.keys, LoadKeys(config.encryption));
   const absl::StatusOr<Restored> restored = RestoreSource(options, config);

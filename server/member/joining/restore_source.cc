@@ -30,13 +30,14 @@ std::string ReadEndsOfBackup(const std::string& path) {
   return file.good() ? ends : "";
 }
 
-}  // namespace
-
+// Returns zero if `path` is no local file that can be read.
 uint64_t IdOfBackupFile(const std::string& path) {
   std::error_code ignored;
   const std::string ends = std::filesystem::is_regular_file(path, ignored) ? ReadEndsOfBackup(path) : "";
   return ends.empty() ? 0 : BackupIdOf(ends);
 }
+
+}  // namespace
 
 joining::RestoreSource DescribeRestoreSource(const std::string& place) {
   joining::RestoreSource source;

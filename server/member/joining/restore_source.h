@@ -11,7 +11,5 @@ namespace keel::server {
 // Sets no field if `place` is empty or has nothing to load. It may block for long.
 joining::RestoreSource DescribeRestoreSource(const std::string& place);
 
-// Returns the RestoreSource::backup_id of a local file, or zero if `path` is none that can be read.
-uint64_t IdOfBackupFile(const std::string& path);
 
 }  // namespace keel::server

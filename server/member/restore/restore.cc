@@ -124,13 +124,6 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
         "; mount the members' volumes, restore from the archive, or name another --archive-dir to give its writes up. "
         "The archive gives the cluster that wrote last; docs/outage.md, step 4, says how to undo a mistaken restore"));
   }
-  if (store->current_revision().value() < options.least_revision) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the flag is left over from the last run, and its data ends at revision ", store->current_revision().value(),
-        ", but the cluster had reached revision ", options.least_revision,
-        "; bring back the members' directories, or name newer data such as the archive, or restart this member with "
-        "--repeat-restore to give those writes up"));
-  }
   const storage::Founding founding{.cluster_id = cluster.cluster_id, .members = cluster.members};
   // A state that came from elsewhere has never been anybody's.
   KEEL_RETURN_IF_ERROR(store->bootstrapped() ? store->Refound(founding) : store->Bootstrap(founding));

@@ -38,7 +38,6 @@ struct RestoreOptions {
   std::vector<std::string> identity_files;
   archive::ByteProgress progress;           // It reports downloads, decryption and checks, and may be null.
   int64_t archived_revision = 0;            // A restore of a much older state is refused.
-  int64_t least_revision = 0;               // A leftover --restore-from is refused for an older state.
   bool advances_revision = false;           // The first start skips all revisions that may have been used.
   int64_t used_revision = 0;                // The advance passes this revision, whatever the clock says.
   bool keeps_leases = false;                // Clients may go on renewing, and new locks do not wait.

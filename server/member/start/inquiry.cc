@@ -215,8 +215,8 @@ void Inquiry::LookAtArchive(ArchiveQuestion question, const std::string& restore
     if (!question.place.empty()) *reach = FindArchiveReach(question);
     *source = DescribeRestoreSource(restore_from);
   };
-  archive_looks_.Run(look, [this, reach, source, began, restore_from, asked_for = question.directories] {
-    if (!restore_from.empty()) DescribeEarlierUse(config_, source.get());
+  archive_looks_.Run(look, [this, reach, source, began, asked_for = question.directories] {
+    source->set_is_spent(HasServedBeyond(config_, *source));
     const absl::Time now = Clock::Real().Now();
     absl::MutexLock report_lock(&mu_);
     archive_reach_ = *reach;

@@ -355,13 +355,14 @@ class Lobby {
 
   // The member does not wait, because programs start unrelated clusters at the same address, one after the other.
   void WarnOfPassedOverPath(uint64_t directory_id = 0) {
-    const std::string dir = config_.drill ? "" : FindPassedOverPath(config_, directory_id);
-    if (dir.empty()) return;
+    if (config_.drill || (directory_id == 0 && HasUnspentConsent(config_))) return;
+    const std::optional<VolumeNote> other = FindPassedOverNote(config_, directory_id);
+    if (!other.has_value()) return;
     gone_back_ = absl::StrCat("another data directory has served at the address of ", config_.name,
                               ", and has writes that its present one lacks; its log names the path");
     KEEL_LOG_WARN(
         "another data directory has served at this address, and has writes that this one lacks; check --data-dir",
-        {{"data-dir", config_.data_dir}, {"other-data-dir", dir}});
+        {{"data-dir", config_.data_dir}, {"other-data-dir", other->real_dir}});
   }
 
   // `member` is of the cluster if that exists already, and otherwise null.
@@ -452,7 +453,7 @@ class Lobby {
     } else if (config_.restore_from.empty()) {
       return Found(nullptr);
     } else {
-      const absl::Status restored = RestoreFirstState(config_, found, survey, &gone_back_);
+      const absl::Status restored = RestoreFirstState(config_, RevisionLeftInArchives(found, survey), &gone_back_);
       if (restored.ok()) return absl::OkStatus();
       KEEL_RETURN_IF_ERROR(Wait(situation, kNotRestored, restored.message()));
     }

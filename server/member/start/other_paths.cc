@@ -125,17 +125,16 @@ std::optional<std::string> FindLaterPath(const Config& config, const VolumeNote&
                       " lacks; correct --data-dir, or move that directory away to go on with this one's writes alone");
 }
 
-std::string FindPassedOverPath(const Config& config, uint64_t directory_id) {
-  if (directory_id == 0 && (MayFormEmpty(config) || !config.restore_from.empty())) return "";
+std::optional<VolumeNote> FindPassedOverNote(const Config& config, uint64_t directory_id) {
   for (const VolumeNote& note : NotesOfPlace(config)) {
     if (!note.has_served) continue;
     // What has run before this path was passed over at an earlier start.
     if (note.real_dir == RealDir(config.data_dir)) break;
     const bool is_related = directory_id == 0 || note.predecessor_id == directory_id ||
                             IsRestoreFromBefore(absl::FromUnixMicros(note.started_at), config);
-    if (is_related && note.has_writes && IsStillElsewhere(note, config)) return note.real_dir;
+    if (is_related && note.has_writes && IsStillElsewhere(note, config)) return note;
   }
-  return "";
+  return std::nullopt;
 }
 
 std::optional<VolumeNote> FindSuccessorPath(const Config& config, const joining::Standing& own) {

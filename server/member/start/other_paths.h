@@ -31,9 +31,9 @@ std::optional<VolumeNote> ReadLastNoteOf(const Config& config, uint64_t director
 std::optional<std::string> FindLaterPath(const Config& config, const VolumeNote& last, const FoundOnVolumes& found,
                                          bool has_missed_start);
 
-// Returns the path of a directory with writes that has served since this one, and is still there, or an empty string.
-// That directory may be of an unrelated cluster. `directory_id` is zero for an empty directory.
-std::string FindPassedOverPath(const Config& config, uint64_t directory_id);
+// Returns the note of a directory with writes that has served since this one, and is still there. That directory may be
+// of an unrelated cluster. `directory_id` is zero for an empty directory.
+std::optional<VolumeNote> FindPassedOverNote(const Config& config, uint64_t directory_id);
 
 // Returns the note of a member that has replaced this one at its peer URLs, has applied more than it ever has, and is
 // still there under another path.

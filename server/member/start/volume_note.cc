@@ -14,7 +14,6 @@
 #include "server/cluster/joining/layout.h"
 #include "server/cluster/peer/ancestry.h"
 #include "server/member/bootstrap.h"
-#include "server/member/joining/restore_source.h"
 #include "server/member/member_ports.h"
 #include "server/member/start/cache_folder.h"
 #include "server/member/start/other_paths.h"
@@ -32,10 +31,10 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.applied_term << " " << note.was_forced << " " << note.started_at << " "
        << note.restored_revision << " " << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " "
-       << note.flags_id << " " << note.consent << " " << note.backup_id << " " << note.rollback_revision << " "
-       << note.was_exchanged << " " << note.has_writes << " " << note.predecessor_id << " " << note.applied_leader
-       << " " << note.founding_id << " " << note.is_admitted << " " << std::quoted(AbsoluteDir(config.data_dir)) << " "
-       << std::quoted(note.peer_urls) << " " << std::quoted(note.ports) << " " << std::quoted(note.real_dir) << "\n";
+       << note.flags_id << " " << note.consent << " " << note.rollback_revision << " " << note.was_exchanged << " "
+       << note.has_writes << " " << note.predecessor_id << " " << note.applied_leader << " " << note.founding_id << " "
+       << note.is_admitted << " " << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls)
+       << " " << std::quoted(note.ports) << " " << std::quoted(note.real_dir) << "\n";
   for (const VolumePlace& place : note.places) text << place << "\n";
   for (const auto& [name, directory_id] : note.members) text << std::quoted(name) << " " << directory_id << "\n";
   absl::Status written = WriteCacheFile(NoteNameOf(config), text.str());
@@ -48,10 +47,10 @@ std::optional<VolumeNote> ParseVolumeNote(const std::string& path, const std::st
   std::istringstream text(content);
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
       note.applied_term >> note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >>
-      note.was_emptied >> note.replaced_id >> note.flags_id >> note.consent >> note.backup_id >>
-      note.rollback_revision >> note.was_exchanged >> note.has_writes >> note.predecessor_id >> note.applied_leader >>
-      note.founding_id >> note.is_admitted >> std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >>
-      std::quoted(note.ports) >> std::quoted(note.real_dir);
+      note.was_emptied >> note.replaced_id >> note.flags_id >> note.consent >> note.rollback_revision >>
+      note.was_exchanged >> note.has_writes >> note.predecessor_id >> note.applied_leader >> note.founding_id >>
+      note.is_admitted >> std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports) >>
+      std::quoted(note.real_dir);
   for (VolumePlace& place : note.places) text >> place;
   if (text.fail()) return std::nullopt;
   for (std::string name; text >> std::quoted(name);) text >> note.members[name];
@@ -130,6 +129,15 @@ bool HasFreshConsent(const Config& config, const VolumeNote& note) {
   return ConsentOf(config) != 0 && (ConsentOf(config) != note.consent || !(note.has_served || note.was_emptied));
 }
 
+// Returns the note of a run that has used the member's --form-empty or --restore-from up.
+std::optional<VolumeNote> NoteOfSpentConsent(const Config& config) {
+  if (ConsentOf(config) == 0) return std::nullopt;
+  for (const std::optional<VolumeNote>& note : {ReadVolumeNote(config), FindPassedOverNote(config, 0)}) {
+    if (note.has_value() && !HasFreshConsent(config, *note)) return note;
+  }
+  return std::nullopt;
+}
+
 std::set<std::string> MembersThatMayHaveData(const VolumeNote& note) {
   if (note.members.empty()) return {};
   const std::vector<VolumeNote> notes = ReadAllVolumeNotes();
@@ -177,20 +185,18 @@ std::set<std::string> FormerPeers(const Config& config) {
   return MembersThatMayHaveData(*note);
 }
 
-bool MayFormEmpty(const Config& config) {
-  return config.form_empty && HasFreshConsent(config, ReadVolumeNote(config).value_or(VolumeNote()));
+bool HasUnspentConsent(const Config& config) {
+  return ConsentOf(config) != 0 && !NoteOfSpentConsent(config).has_value();
 }
 
-void DescribeEarlierUse(const Config& config, joining::RestoreSource* source) {
-  const std::optional<VolumeNote> note = ReadVolumeNote(config);
-  if (!note.has_value() || HasFreshConsent(config, *note)) return;
-  source->set_served_revision(std::max<int64_t>(note->restored_revision, 1));
-  if (source->backup_id() != 0) {
-    source->set_is_spent(note->backup_id == 0 || note->backup_id == source->backup_id());
-  } else {
-    source->set_is_spent(config.restore_from != config.archive_dir && source->archive_revision() != 0 &&
-                         source->archive_revision() < note->rollback_revision);
-  }
+bool HasServedBeyond(const Config& config, const joining::RestoreSource& source) {
+  const std::optional<VolumeNote> note = NoteOfSpentConsent(config);
+  if (!note.has_value()) return false;
+  if (source.archive_revision() == 0) return source.backup_id() != 0;
+  // A restored cluster may be lost again before it has written into its own archive.
+  const bool has_written =
+      config.restore_from != config.archive_dir || note->restored_revision > note->rollback_revision;
+  return has_written && source.archive_revision() < note->restored_revision;
 }
 
 void WarnOfSpentConsent(const Config& config) {
@@ -199,7 +205,7 @@ void WarnOfSpentConsent(const Config& config) {
   KEEL_LOG_WARN(absl::StrCat(config.form_empty ? "--form-empty" : "--restore-from",
                              config.form_empty ? " is ignored" : " passes over no absent member",
                              ", because the last run had it too; to renew it, remove the note and restart"),
-                {{"note", ReadVolumeNote(config).value_or(VolumeNote()).path}});
+                {{"note", NoteOfSpentConsent(config).value_or(VolumeNote()).path}});
 }
 
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
@@ -210,7 +216,6 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   note.started_at = record.started_at();
   note.flags_id = ComputeIds(config).cluster_id;
   note.consent = ConsentOf(config);
-  note.backup_id = IdOfBackupFile(config.restore_from);
   note.real_dir = RealDir(config.data_dir);
   for (const Url& url : ListenUrlsOf(config)) absl::StrAppend(&note.ports, url.port, " ");
   const std::optional<VolumeNote> former = ReadVolumeNote(config);

@@ -45,7 +45,6 @@ struct VolumeNote {
   uint64_t replaced_id = 0;           // The directory that has run here before this one, or zero.
   uint64_t flags_id = 0;              // The cluster id that follows from --initial-cluster.
   uint32_t consent = 0;               // A hash of --restore-from and --form-empty, or zero without them.
-  uint64_t backup_id = 0;             // The IdOfBackupFile() of --restore-from.
   int64_t rollback_revision = 0;      // That of the last Rollback.
   std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
   std::string data_dir = {};          // It is absolute.
@@ -74,11 +73,13 @@ bool NoteForce(const Config& config);
 // Returns the members that have served with this emptied one, may still have the data, and are not in
 // --initial-cluster. Returns none if a flag asks for a new cluster, and is not left over from the last run.
 std::set<std::string> FormerPeers(const Config& config);
-// Returns true if the member has --form-empty, and has not served with that flag in its last run.
-bool MayFormEmpty(const Config& config);
-// Completes `source` if the member's last run had this --restore-from too. It is spent if it has not kept up: it is the
-// same backup, or an archive into which the restored cluster has not written.
-void DescribeEarlierUse(const Config& config, joining::RestoreSource* source);
+// Returns true if the member has --form-empty or --restore-from, and has not served with that flag in its last run.
+// That run may have been on another path, whose data is still there.
+bool HasUnspentConsent(const Config& config);
+inline bool MayFormEmpty(const Config& config) { return config.form_empty && HasUnspentConsent(config); }
+// Returns true if the member's last run had this --restore-from too, and its `source` may lack later writes. A backup
+// always may, also if a job has renewed the file. An archive does if it ends before the note.
+bool HasServedBeyond(const Config& config, const joining::RestoreSource& source);
 // Logs how to go on if FormerPeers() or MayFormEmpty() ignores a flag of an empty member.
 void WarnOfSpentConsent(const Config& config);
 

@@ -387,23 +387,53 @@ class ArchivesTest(OutageCase):
         self.says(a, "--restore-from is left over, because n9")
         restart(a, f"--data-dir={a.name}.new")  # It has no note there.
         self.says(a, "--restore-from is left over, because n1")
-        os.rename("newer", "backup")
+        for member in members:
+            restart(member, "--restore-from=newer")
         self.assertTrue(self.has(c))
 
     def test_a_job_that_renews_the_backup_does_not_renew_a_leftover_flag(self):
-        (source,) = self.launch(*self.static(1))
-        for flags in (), ("--archive-dir=archive", "--archive-interval=100ms"):
-            source.do("snapshot", "save", "backup")
-            (a,) = self.launch(*self.members(1, "--restore-from=backup", *flags, size=1))
-            self.put(a, "early")
-            a.do("snapshot", "save", "backup")
-            self.put(a)
+        self.launch(*self.static(1))[0].do("snapshot", "save", "backup")
+        (a,) = self.launch(*self.members(1, "--restore-from=backup", size=1))
+        self.put(a)
+        a.do("snapshot", "save", "backup")
+        a.do("role", "add", "later")  # This moves no revision.
+        a.stop()
+        lose(a)
+        a.launch()
+        self.says(a, "--restore-from is left over")
+        restart(a, "--repeat-restore")
+        self.assertTrue(self.has(a))
+
+    def test_a_wrong_path_does_not_renew_a_leftover_flag(self):
+        self.launch(*self.static(1))[0].do("snapshot", "save", "backup")
+        for flags, text in (
+            (["--restore-from=backup"], "--restore-from is left over"),
+            (["--form-empty", "--archive-dir=archive", "--archive-interval=100ms"], "its --form-empty is left over"),
+        ):
+            (a,) = self.launch(*self.members(1, *flags, size=1))
+            (self.archive if "archive-dir" in a.settings else self.put)(a)
             a.stop()
-            lose(a)
-            a.launch()
-            self.says(a, "the flag is left over from the last run")
-            restart(a, "--repeat-restore")
-            self.assertEqual((self.has(a, "early"), self.has(a)), (True, False))
+            restart(a, f"--data-dir={a.name}.typo")
+            self.says(a, text)
+            restart(a, f"--data-dir={a.name}")
+            self.assertTrue(self.has(a))
+
+    def test_a_leftover_flag_restores_no_archive_that_ends_before_the_note(self):
+        (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
+        self.archive(a, "early")
+        lose(a)
+        a.set("--restore-from=archive")
+        self.archive(*self.launch(a), "restored")
+        shutil.copytree("archive", "below the mount")
+        self.archive(a)
+        a.stop()
+        lose(a)
+        os.rename("archive", "volume")
+        os.rename("below the mount", "archive")
+        a.launch()
+        self.says(a, "--restore-from is left over")
+        shutil.copytree("volume", "archive", dirs_exist_ok=True)
+        self.assertTrue(self.has(a))
 
     def test_a_leftover_flag_restores_only_an_archive_that_has_kept_up(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
