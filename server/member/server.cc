@@ -62,6 +62,7 @@
 #include "server/member/start/force_claim.h"
 #include "server/member/start/lobby.h"
 #include "server/member/start/archive_audit.h"
+#include "server/member/start/earlier_starts.h"
 #include "server/member/start/lookout.h"
 #include "server/member/start/volume_note.h"
 #include "server/member/start/waiting_page.h"
@@ -528,6 +529,7 @@ class ServerImpl final : public Server {
     peer_options.recovered = {data_.initial.hard_state.term, data_.initial.last};
     peer_options.abstains = data_.KnowsOfLoss();
     peer_options.seen = data_.seen;
+    peer_options.earlier_processes = EarlierProcesses(data_.join_file->record());
     peer_options.ancestry = data_.ancestry;
     peer_options.check_later_side = std::bind_front(&Lookout::CheckLaterSide, &*lookout_);
     peer_options.peer_urls = Texts(config_.initial_advertise_peer_urls);

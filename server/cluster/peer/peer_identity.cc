@@ -132,6 +132,7 @@ raftpb::PeerHello PeerIdentity::HelloTo(raft::MemberId peer) const {
   hello.set_directory_id(self_.directory.id);
   hello.set_starts(self_.directory.starts);
   hello.set_process(self_.process);
+  hello.mutable_earlier_processes()->insert(self_.earlier_processes.begin(), self_.earlier_processes.end());
   hello.set_ancestry(self_.ancestry->Get().SerializeAsString());
   hello.mutable_recovered()->set_term(self_.recovered.term.value());
   // A loss that the member knows of is no reason to refuse it. Peers of every version accept the highest index.
@@ -269,9 +270,12 @@ std::string PeerIdentity::WhyForgetful(const raftpb::PeerHello& hello) const {
   }
   if (seen.process == 0 || seen.process == hello.process()) return "";
   const raft::EntryId recovered{raft::Term(hello.recovered().term()), raft::Index(hello.recovered().index())};
-  if (hello.starts() == seen.directory.starts) {
+  // A copy reaches any count by starts that nobody sees, but another process has then made the start that was seen.
+  const auto earlier = hello.earlier_processes().find(seen.directory.starts);
+  if (hello.starts() == seen.directory.starts ||
+      (earlier != hello.earlier_processes().end() && earlier->second != seen.process)) {
     return absl::StrFormat("the data directory of member %x is an older copy: start %d of it has been seen before: %s",
-                           from.value(), hello.starts(), kRejoin);
+                           from.value(), seen.directory.starts, kRejoin);
   }
   // In a later term the log may have been cut by a new leader; in the same one never.
   if (recovered.term < seen.term || (recovered.term == seen.acked.term && recovered.index < seen.acked.index)) {

@@ -66,6 +66,7 @@ struct PeerSelf {
   std::shared_ptr<LiveAncestry> ancestry = std::make_shared<LiveAncestry>();
   // This gets the ancestry of a caller with a later membership, and may refuse it. It must not block.
   std::function<absl::Status(const joining::Ancestry&)> check_later_side = nullptr;
+  std::map<uint64_t, uint64_t> earlier_processes = {};  // As in PeerHello.
 };
 
 // The last process of a peer that this member has accepted.

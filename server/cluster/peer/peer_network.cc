@@ -48,7 +48,8 @@ PeerSelf SelfOf(const PeerNetworkOptions& options) {
           .is_admitted = options.is_admitted,
           .abstains = options.abstains,
           .ancestry = options.ancestry,
-          .check_later_side = options.check_later_side};
+          .check_later_side = options.check_later_side,
+          .earlier_processes = options.earlier_processes};
 }
 
 absl::Status Check(const PeerNetworkOptions& options) {

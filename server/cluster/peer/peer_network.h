@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -49,6 +50,7 @@ struct PeerNetworkOptions {
   // As in PeerSelf.
   uint64_t beginning = 0;
   uint64_t former_beginning = 0;
+  std::map<uint64_t, uint64_t> earlier_processes;
   bool is_admitted = true;
 
   std::vector<std::string> moved_to;  // See SetMoved().

@@ -15,6 +15,7 @@
 #include "server/member/repair/peers_file.h"
 #include "server/member/start/ancestry_keeper.h"
 #include "server/member/start/archive_reach.h"
+#include "server/member/start/earlier_starts.h"
 #include "server/member/start/last_place.h"
 #include "server/member/start/lost_identity.h"
 #include "server/member/start/mount_table.h"
@@ -527,7 +528,8 @@ raftpb::PeerHello FoundData::Hello(const Standing& own) const {
                        .process = process_,
                        .recovered = {raft::Term(term), raft::Index(own.last_index())},
                        .beginning = own.founding_id(),
-                       .ancestry = std::make_shared<LiveAncestry>(own.ancestry())})
+                       .ancestry = std::make_shared<LiveAncestry>(own.ancestry()),
+                       .earlier_processes = EarlierProcesses(join_file_->record())})
       .HelloTo(raft::kNobody);
 }
 
@@ -626,6 +628,7 @@ absl::StatusOr<Bootstrapped> FoundData::Open(const Decision& decision) {
       ->Update([&](joining::Record& record) {
         record.set_started_at(now);
         RepeatIdentity(member_->identity, &record);
+        NoteStart(member_->identity, process_, *member_->store, &record);
         NotePlace(config_, &record);
         if ((record.has_archive_dir() && config_.archive_dir.empty()) || DirectoryOfRemovedNote(config_) != 0)
           record.set_start_without_evidence(record.start());

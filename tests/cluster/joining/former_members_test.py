@@ -120,6 +120,23 @@ class FormerMembersTest(OutageCase):
         self.launch(successor)
         self.assertEqual(glob.glob(f"{successor.name}/former-*"), [])
 
+    def test_a_retired_host_does_not_become_the_member_by_starts_that_nobody_sees(self):
+        a, b, retired = self.launch(*self.static(3))
+        (successor,) = self.launch(self.moved(retired))
+        self.wait(lambda: listed(a)[retired.name]["peerURLs"] == [successor.peer_url])
+        a.stop()
+        self.put(b)
+        kill(b, successor)
+        for _ in range(2):
+            retired.launch()
+            self.wait(lambda: "peer not reachable" in retired.log()[retired.log_start :])
+            retired.stop()
+        a.launch()
+        self.says(a, "the quorum is lost")
+        self.refuses(retired, "has been seen before")
+        self.launch(b, successor)
+        self.assertTrue(self.has(a))
+
     def test_doctor_names_a_retired_host_that_serves_beside_its_successor(self):
         (retired,) = self.launch(*self.static(1))
         (successor,) = self.launch(self.moved(retired))
