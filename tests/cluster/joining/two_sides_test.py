@@ -480,7 +480,12 @@ class TwoSidesTest(OutageCase):
         c.stop()
         kill(*moved)
         self.put(self.launch(a, b)[0], "other side")
-        c.launch()
+        for member in a, b:
+            member.pause()
+        c.launch()  # It meets the others only once it runs, and has to find them again after its restart.
+        self.wait(lambda: "peer not reachable" in c.log()[c.log_start :])
+        for member in a, b:
+            member.resume()
         token = self.advice(r"is up, but serves nobody.*choose the side to keep.*(--accept-data-loss=\S+)", a, b, c)[1]
         kill(a, b)
         self.says(c, "has stopped for another side")
