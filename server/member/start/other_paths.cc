@@ -125,6 +125,13 @@ std::optional<std::string> FindLaterPath(const Config& config, const VolumeNote&
                       " lacks; correct --data-dir, or move that directory away to go on with this one's writes alone");
 }
 
+std::optional<VolumeNote> ReadLastServedNote(const Config& config) {
+  const std::vector<VolumeNote> notes = NotesOfPlace(config);
+  const auto last = std::ranges::find_if(notes, &VolumeNote::has_served);
+  if (last == notes.end() || DirectoryOfRemovedNote(config) != 0) return std::nullopt;
+  return *last;
+}
+
 std::optional<VolumeNote> FindPassedOverNote(const Config& config, uint64_t directory_id) {
   for (const VolumeNote& note : NotesOfPlace(config)) {
     if (!note.has_served) continue;

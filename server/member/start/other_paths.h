@@ -31,6 +31,10 @@ std::optional<VolumeNote> ReadLastNoteOf(const Config& config, uint64_t director
 std::optional<std::string> FindLaterPath(const Config& config, const VolumeNote& last, const FoundOnVolumes& found,
                                          bool has_missed_start);
 
+// Returns the note of the path that has served last at the member's peer URLs. Returns nullopt if the operator has
+// removed the member's own note.
+std::optional<VolumeNote> ReadLastServedNote(const Config& config);
+
 // Returns the note of a directory with writes that has served since this one, and is still there. That directory may be
 // of an unrelated cluster. `directory_id` is zero for an empty directory.
 std::optional<VolumeNote> FindPassedOverNote(const Config& config, uint64_t directory_id);

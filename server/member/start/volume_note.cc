@@ -132,7 +132,7 @@ bool HasFreshConsent(const Config& config, const VolumeNote& note) {
 // Returns the note of a run that has used the member's --form-empty or --restore-from up.
 std::optional<VolumeNote> NoteOfSpentConsent(const Config& config) {
   if (ConsentOf(config) == 0) return std::nullopt;
-  for (const std::optional<VolumeNote>& note : {ReadVolumeNote(config), FindPassedOverNote(config, 0)}) {
+  for (const std::optional<VolumeNote>& note : {ReadVolumeNote(config), ReadLastServedNote(config)}) {
     if (note.has_value() && !HasFreshConsent(config, *note)) return note;
   }
   return std::nullopt;

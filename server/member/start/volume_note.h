@@ -74,7 +74,7 @@ bool NoteForce(const Config& config);
 // --initial-cluster. Returns none if a flag asks for a new cluster, and is not left over from the last run.
 std::set<std::string> FormerPeers(const Config& config);
 // Returns true if the member has --form-empty or --restore-from, and has not served with that flag in its last run.
-// That run may have been on another path, whose data is still there.
+// That run may have been on another path.
 bool HasUnspentConsent(const Config& config);
 inline bool MayFormEmpty(const Config& config) { return config.form_empty && HasUnspentConsent(config); }
 // Returns true if the member's last run had this --restore-from too, and its `source` may lack later writes. A backup

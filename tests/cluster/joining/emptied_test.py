@@ -385,7 +385,8 @@ class ArchivesTest(OutageCase):
         for member in members:
             member.launch()
         self.says(a, "--restore-from is left over, because n9")
-        restart(a, f"--data-dir={a.name}.new")  # It has no note there.
+        kill(a)
+        a.launch(env={"CACHE_DIRECTORY": os.path.abspath("new host")})
         self.says(a, "--restore-from is left over, because n1")
         for member in members:
             restart(member, "--restore-from=newer")
@@ -413,9 +414,10 @@ class ArchivesTest(OutageCase):
             (a,) = self.launch(*self.members(1, *flags, size=1))
             (self.archive if "archive-dir" in a.settings else self.put)(a)
             a.stop()
+            os.rename(a.name, a.name + ".moved")
             restart(a, f"--data-dir={a.name}.typo")
             self.says(a, text)
-            restart(a, f"--data-dir={a.name}")
+            restart(a, f"--data-dir={a.name}.moved")
             self.assertTrue(self.has(a))
 
     def test_a_leftover_flag_restores_no_archive_that_ends_before_the_note(self):
