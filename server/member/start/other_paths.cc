@@ -127,7 +127,7 @@ std::optional<std::string> FindLaterPath(const Config& config, const VolumeNote&
 
 std::optional<VolumeNote> ReadLastServedNote(const Config& config) {
   const std::vector<VolumeNote> notes = NotesOfPlace(config);
-  const auto last = std::ranges::find_if(notes, &VolumeNote::has_served);
+  const auto last = std::ranges::find_if(notes, MayHaveServed);
   if (last == notes.end() || DirectoryOfRemovedNote(config) != 0) return std::nullopt;
   return *last;
 }

@@ -126,7 +126,7 @@ uint32_t ConsentOf(const Config& config) {
 }
 
 bool HasFreshConsent(const Config& config, const VolumeNote& note) {
-  return ConsentOf(config) != 0 && (ConsentOf(config) != note.consent || !(note.has_served || note.was_emptied));
+  return ConsentOf(config) != 0 && (ConsentOf(config) != note.consent || !(MayHaveServed(note) || note.was_emptied));
 }
 
 // Returns the note of a run that has used the member's --form-empty or --restore-from up.

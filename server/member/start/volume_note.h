@@ -54,6 +54,9 @@ struct VolumeNote {
   std::map<std::string, uint64_t> members = {};  // The directory ids of the other members, by name.
 };
 
+// The note shows a new member's first entries only after a moment, but its admission before them.
+inline bool MayHaveServed(const VolumeNote& note) { return note.has_served || note.is_admitted; }
+
 // Returns nullopt if the member has no note that can be read.
 std::optional<VolumeNote> ReadVolumeNote(const Config& config);
 std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path);

@@ -405,6 +405,13 @@ class ArchivesTest(OutageCase):
         restart(a, "--repeat-restore")
         self.assertTrue(self.has(a))
 
+    def test_a_flag_is_used_up_from_the_first_moment_of_service(self):
+        self.launch(*self.static(1))[0].do("snapshot", "save", "backup")
+        (a,) = self.members(1, "--restore-from=backup", size=1)
+        self.assertTrue(a.start(), a.log())
+        restart(a, f"--data-dir={a.name}.typo")
+        self.says(a, "--restore-from is left over")
+
     def test_a_wrong_path_does_not_renew_a_leftover_flag(self):
         self.launch(*self.static(1))[0].do("snapshot", "save", "backup")
         for flags, text in (
