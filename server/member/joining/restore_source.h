@@ -11,5 +11,4 @@ namespace keel::server {
 // Sets no field if `place` is empty or has nothing to load. It may block for long.
 joining::RestoreSource DescribeRestoreSource(const std::string& place);
 
-
 }  // namespace keel::server
