@@ -528,8 +528,8 @@ class ConsentTest(OutageCase):
         revision = a.call("kv/put", key=b64("last"))["header"]["revision"]
         self.wait(lambda: f"revision {revision}" in run(KEELCTL, "archive", "status", "archive").text)
         kill(a)
-        a.set("--data-dir=new host")  # Its note may show already that the flag is left over.
-        a.launch()
+        a.set("--data-dir=new host")
+        a.launch(env={"CACHE_DIRECTORY": os.path.abspath("no notes")})  # Its note shows that the flag is left over.
         self.says(a, "but the archive has reached revision")
         self.advice("has not loaded the data of --restore-from; its log says more\n", a)
         a.stop()
