@@ -587,7 +587,12 @@ class PartlyArchivingTest(ArchiveCase):
             for _ in range(elections):
                 kill(*others)
                 self.launch(*others)
+            successor.set(BRIEF[0])
             self.archive(*self.launch(successor), "new")
+            # A joiner takes its first base before it is up to date, and only a base beyond the lost branch replaces that.
+            bases = set(glob.glob("archive/*.base"))
+            self.wait(lambda member=successor, bases=bases: self.archive(member, "new") and set(glob.glob("archive/*.base")) - bases)
+            self.archive(successor, "new")
             self.assertIn(f"lacks writes at revision {reached},", run(*PRUNE).text)
             self.assertLessEqual(lost, set(os.listdir("archive")))
             must(KEELCTL, "archive", "accept-loss", "archive")
