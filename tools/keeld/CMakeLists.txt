@@ -1,4 +1,4 @@
-add_library(keeld_flags STATIC config_file.cc flags.cc flag_table.cc setting_text.cc)
+add_library(keeld_flags STATIC config_file.cc flags.cc flag_table.cc ignored_settings.cc setting_text.cc)
 keel_compile_together(keeld_flags)
 target_link_libraries(keeld_flags PUBLIC keel_server_member PRIVATE keel_storage_files keel_yaml Boost::headers keel_warnings)
 

@@ -15,6 +15,7 @@
 #include "base/string_view.h"
 #include "document/yaml.h"
 #include "tools/keeld/flag_table.h"
+#include "tools/keeld/ignored_settings.h"
 #include "tools/keeld/setting_text.h"
 
 namespace keel::keeld {
@@ -106,9 +107,8 @@ absl::Status RefuseMistypedRestriction(const YamlNode& key) {
                                             "', which restricts access; correct, move or remove it"));
 }
 
-// The member would otherwise run on the original's data, or count as the original at a new address.
 absl::Status RefuseMistypedDrill(const YamlNode& key) {
-  if (TypingErrors(absl::AsciiStrToLower(key.text), "drill") > 1) return absl::OkStatus();
+  if (!IsMeantAsDrill(key.text)) return absl::OkStatus();
   return ErrorAtLine(key.line,
                      absl::StrCat("'", key.text, "' is no setting in this place; write 'drill' at the top level"));
 }

@@ -12,7 +12,6 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "absl/strings/strip.h"
 #include "base/did_you_mean.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
@@ -20,6 +19,7 @@
 #include "storage/data_dir.h"
 #include "tools/keeld/config_file.h"
 #include "tools/keeld/flag_table.h"
+#include "tools/keeld/ignored_settings.h"
 #include "tools/keeld/setting_text.h"
 
 namespace keel::keeld {
@@ -175,73 +175,6 @@ bool IsSuggestionOfMemberAdd(const Flag& flag, const Environment& environment) {
          (flag.name == "listen-peer-urls" || flag.name == "listen-client-urls" || flag.name == "advertise-client-urls");
 }
 
-// Returns an unknown key or variable in the form of a flag's name.
-std::string SpelledAsFlag(const std::string& key) {
-  const std::string spelled = absl::StrReplaceAll(absl::AsciiStrToLower(absl::StripPrefix(key, "--")), {{"_", "-"}});
-  const bool has_prefix = spelled.starts_with("etcd-") || spelled.starts_with("keel-") || spelled.starts_with("keeld-");
-  return has_prefix ? spelled.substr(spelled.find('-') + 1) : spelled;
-}
-
-// Returns the setting that `spelled` is a typo of, or an empty string. A typo counts only if it puts data at risk,
-// because the name may be one of another version of etcd.
-std::string RiskySettingNear(const std::string& spelled) {
-  for (const char* const name :
-       {"data-dir", "wal-dir", "archive-dir", "archive-command", "archive-retention", "archive-recipient",
-        "encryption-key-file", "initial-cluster", "initial-cluster-state", "restore-from"}) {
-    if (TypingErrors(spelled, name) <= 2 || spelled == absl::StrCat(name, "ectory") || spelled + "-file" == name)
-      return name;
-  }
-  return "";
-}
-
-// Returns the variables that look like settings of keeld, whether or not they are any.
-std::vector<std::string> SettingLikeVariables(const Environment& environment) {
-  std::vector<std::string> names;
-  for (const auto& [name, value] : environment) {
-    const bool has_prefix =
-        absl::StartsWith(name, kEnvironmentPrefix) || name.starts_with("KEEL_") || name.starts_with("KEELD_");
-    if (has_prefix && !name.starts_with("KEEL_DEFAULT_") && !Unwrap(value).empty()) names.push_back(name);
-  }
-  return names;
-}
-
-// The process would otherwise be the real member, or count as that member at a new address.
-absl::Status RefuseMistypedDrillVariable(const Environment& environment, const server::Config& config) {
-  for (const std::string& name : SettingLikeVariables(environment)) {
-    if (!config.drill && TypingErrors(SpelledAsFlag(name), "drill") <= 1 &&
-        ReadBool(environment.at(name)).value_or(false))
-      return absl::FailedPreconditionError(absl::StrCat(name, " is no setting; write ETCD_DRILL, or unset it"));
-  }
-  return absl::OkStatus();
-}
-
-// Returns the first of the keys, flags or variables that may be meant as the risky `setting`, or an empty string.
-std::string FindMeantAs(const char* setting, const std::vector<std::string>& names) {
-  const auto meant = std::ranges::find_if(
-      names, [setting](const std::string& name) { return RiskySettingNear(SpelledAsFlag(name)) == setting; });
-  return meant != names.end() ? *meant : "";
-}
-
-// A start that ignores a setting goes on, as etcd does. But it must not remove files that the setting was to keep.
-void HoldRetention(const std::string& ignored, CommandLine* line) {
-  if (ignored.empty() || line->config.archive_dir.empty()) return;
-  line->config.archive_retention = absl::ZeroDuration();
-  line->warnings.push_back(absl::StrCat(
-      "the archive keeps all its files, because ", ignored,
-      " may be meant as its retention, and is ignored; set archive-retention once, in the file if there is one"));
-}
-
-// Nor must it begin empty where the setting was to restore the data.
-absl::Status RefuseIgnoredRestore(const std::vector<std::string>& ignored, const server::Config& config) {
-  const std::string meant = FindMeantAs("restore-from", ignored);
-  const std::string dir = config.data_dir.empty() ? config.name + ".keel" : config.data_dir;
-  if (meant.empty() || !config.restore_from.empty() || storage::DataDir::HasIdentity(dir).value_or(true))
-    return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrCat("the data directory is empty, and ", meant, " would be ignored; remove it, or write ",
-                   config.settings_file.empty() ? "ETCD_RESTORE_FROM" : "restore-from into " + config.settings_file));
-}
-
 absl::Status ApplyEnvironment(const Environment& environment, const std::vector<Given>& given, CommandLine* line) {
   std::set<std::string> known = {"ETCD_UNSUPPORTED_ARCH", "ETCD_CLIENT_DEBUG", "ETCD_VERIFY"};
   for (const Flag& flag : FlagTable()) {
@@ -272,11 +205,9 @@ absl::Status ApplyEnvironment(const Environment& environment, const std::vector<
   for (const auto& [name, value] : environment) {
     const bool is_unknown = absl::StartsWith(name, kEnvironmentPrefix) && known.count(name) == 0;
     if (is_unknown) line->warnings.push_back(absl::StrCat("unrecognized environment variable: ", name));
-    if (line->action != CommandLine::Action::kCheck ||
-        !(is_unknown || name.starts_with("KEEL_") || name.starts_with("KEELD_")))
-      continue;
+    if (line->action != CommandLine::Action::kCheck || !IsSettingLike(name) || known.contains(name)) continue;
     // A script may pass a variable of its own on as a flag.
-    const std::string meant = RiskySettingNear(SpelledAsFlag(name));
+    const std::string meant = RiskySettingNear(name);
     if (!meant.empty() && !environment.contains(EnvironmentName(meant)) &&
         std::ranges::none_of(given, [&meant](const Given& each) { return each.flag->name == meant; }))
       return absl::FailedPreconditionError(
@@ -305,7 +236,7 @@ std::string ConfigFilePath(const std::vector<Given>& given, const Environment& e
 // Returns the setting that an unknown key stands for, or an empty string.
 std::string MeantSetting(const std::string& key) {
   const std::string spelled = SpelledAsFlag(key);
-  return spelled != "config-file" && FindFlag(spelled) != nullptr ? spelled : RiskySettingNear(spelled);
+  return spelled != "config-file" && FindFlag(spelled) != nullptr ? spelled : RiskySettingNear(key);
 }
 
 // `ignored` names the flags and variables that the file replaces.

@@ -1,0 +1,86 @@
+#include "tools/keeld/ignored_settings.h"
+
+#include <algorithm>
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
+#include "base/did_you_mean.h"
+#include "storage/data_dir.h"
+#include "tools/keeld/setting_text.h"
+
+namespace keel::keeld {
+namespace {
+
+// Returns the length of the prefix that settings have in the environment, or zero.
+size_t PrefixSize(const std::string& variable) {
+  for (const std::string_view prefix : {"ETCD_", "KEEL_", "KEELD_"}) {
+    if (variable.starts_with(prefix)) return prefix.size();
+  }
+  return 0;
+}
+
+}  // namespace
+
+std::string SpelledAsFlag(const std::string& key) {
+  const std::string variable = absl::StrReplaceAll(absl::AsciiStrToUpper(absl::StripPrefix(key, "--")), {{"-", "_"}});
+  return absl::StrReplaceAll(absl::AsciiStrToLower(variable.substr(PrefixSize(variable))), {{"_", "-"}});
+}
+
+std::string RiskySettingNear(const std::string& key) {
+  const std::string spelled = SpelledAsFlag(key);
+  for (const char* const name :
+       {"data-dir", "wal-dir", "archive-dir", "archive-command", "archive-retention", "archive-recipient",
+        "encryption-key-file", "initial-cluster", "initial-cluster-state", "restore-from"}) {
+    if (TypingErrors(spelled, name) <= 2 || spelled == absl::StrCat(name, "ectory") || spelled + "-file" == name)
+      return name;
+  }
+  return "";
+}
+
+std::string FindMeantAs(const char* setting, const std::vector<std::string>& names) {
+  const auto meant = std::ranges::find(names, setting, RiskySettingNear);
+  return meant != names.end() ? *meant : "";
+}
+
+bool IsSettingLike(const std::string& variable) {
+  return PrefixSize(variable) != 0 && !variable.starts_with("KEEL_DEFAULT_");
+}
+
+std::vector<std::string> SettingLikeVariables(const Environment& environment) {
+  std::vector<std::string> names;
+  for (const auto& [name, value] : environment) {
+    if (IsSettingLike(name) && !Unwrap(value).empty()) names.push_back(name);
+  }
+  return names;
+}
+
+bool IsMeantAsDrill(const std::string& key) { return TypingErrors(SpelledAsFlag(key), "drill") <= 1; }
+
+absl::Status RefuseMistypedDrillVariable(const Environment& environment, const server::Config& config) {
+  for (const std::string& name : SettingLikeVariables(environment)) {
+    if (!config.drill && IsMeantAsDrill(name) && ReadBool(environment.at(name)).value_or(false))
+      return absl::FailedPreconditionError(absl::StrCat(name, " is no setting; write ETCD_DRILL, or unset it"));
+  }
+  return absl::OkStatus();
+}
+
+void HoldRetention(const std::string& ignored, CommandLine* line) {
+  if (ignored.empty() || line->config.archive_dir.empty()) return;
+  line->config.archive_retention = absl::ZeroDuration();
+  line->warnings.push_back(absl::StrCat(
+      "the archive keeps all its files, because ", ignored,
+      " may be meant as its retention, and is ignored; set archive-retention once, in the file if there is one"));
+}
+
+absl::Status RefuseIgnoredRestore(const std::vector<std::string>& ignored, server::Config config) {
+  const std::string meant = FindMeantAs("restore-from", ignored);
+  config.SetDefaultDataDir();
+  if (meant.empty() || !config.restore_from.empty() || storage::DataDir::HasIdentity(config.data_dir).value_or(true))
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the data directory is empty, and ", meant, " would be ignored; remove it, or write ",
+                   config.settings_file.empty() ? "ETCD_RESTORE_FROM" : "restore-from into " + config.settings_file));
+}
+
+}  // namespace keel::keeld
