@@ -47,6 +47,11 @@ SpaceAlarm::SpaceAlarm(const Options& options, const Clock* clock, const storage
 void SpaceAlarm::Raise(absl::AnyInvocable<void()> refuse) {
   // A write of the past that did not fit then; whether there is room now is not known yet.
   if (!refuse && !options_.has_caught_up()) return;
+  // The leader would take an observer's alarm back, and the voters would refuse writes until then, again and again.
+  if (std::ranges::contains(store_.membership().observers, options_.member_id)) {
+    if (refuse) refuse();
+    return;
+  }
   if (!Activate(std::move(refuse))) return;
   KEEL_LOG_WARN("database space exceeded, raising the NOSPACE alarm",
                 {{"quota-bytes", QuotaLimit(options_.quota_bytes)}});
