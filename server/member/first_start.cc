@@ -26,7 +26,8 @@ absl::Status OpenFresh(const Config& config, Bootstrapped* out) {
   if (log->last_index().value() > 1 || out->store->applied().index > 1) {
     return absl::DataLossError(absl::StrCat("data directory ", out->data_dir->path(),
                                             " holds data but no file MEMBER that says whose; restore that file, or "
-                                            "use `keelctl member replace`"));
+                                            "use `keelctl member replace`. If no other member has the data, give this "
+                                            "directory to `keelctl snapshot restore` (docs/outage.md)"));
   }
   KEEL_RETURN_IF_ERROR(FoundingFile::Remove(&out->data_dir->disk(), out->data_dir->path()));
   if (!out->store->bootstrapped()) return absl::OkStatus();

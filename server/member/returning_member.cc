@@ -1,10 +1,12 @@
 #include "server/member/returning_member.h"
 
+#include <unistd.h>
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "server/transport/net/name_lookup.h"
+#include "storage/data_files.h"
 
 namespace keel::server {
 namespace {
@@ -21,9 +23,32 @@ bool HasUrl(const storage::MemberRecord& member, const Url& url) {
   return std::find(member.peer_urls.begin(), member.peer_urls.end(), url.ToString()) != member.peer_urls.end();
 }
 
-absl::Status Refused(const Bootstrapped& member, const std::string& why) {
+// `listed` are the member's peer URLs in its state. `answering` are the clusters of those members of --initial-cluster
+// that answer.
+absl::Status CheckFlags(const Config& config, const storage::MemberIdentity& identity, bool has_outgrown_flags,
+                        const std::vector<Url>& listed, const std::vector<uint64_t>& answering) {
+  if (!config.initial_cluster_given || config.initial_cluster_state != InitialClusterState::kNew) {
+    return absl::OkStatus();
+  }
+  const InitialIds wanted = ComputeIds(config);
+  if (wanted.self == identity.member_id) return absl::OkStatus();
+  if (identity.name != config.name &&
+      std::ranges::contains(config.initial_cluster, identity.name, &InitialMember::name)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("data directory ", config.data_dir, " belongs to member ", HexId(identity.member_id), " (",
+                     identity.name, "), but the flags name this one ", config.name,
+                     "; name another --data-dir, or correct --name. If the members have exchanged their directories, "
+                     "add --initial-cluster-state=existing"));
+  }
+  if (has_outgrown_flags || config.force_new_cluster || config.drill) return absl::OkStatus();
+  // The members in --initial-cluster must belong to this member's cluster. If none answers, a matching cluster token is
+  // enough.
+  if (answering.empty() ? ComputeMemberId(listed, config.initial_cluster_token) == identity.member_id
+                        : std::ranges::contains(answering, identity.cluster_id))
+    return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
-      "data directory ", member.data_dir->path(), " ", why,
+      "data directory ", config.data_dir, " belongs to cluster ", HexId(identity.cluster_id),
+      ", but the flags describe cluster ", HexId(answering.empty() ? wanted.cluster_id : answering.front()),
       "; name another --data-dir, or start with --initial-cluster-state=existing to go on with this data"));
 }
 
@@ -38,42 +63,25 @@ std::vector<std::string> UrlTexts(const std::vector<Url>& urls) {
 }
 
 absl::Status CheckFlags(const Config& config, const Bootstrapped& member, const Survey& survey) {
-  if (!config.initial_cluster_given || config.initial_cluster_state != InitialClusterState::kNew) {
-    return absl::OkStatus();
+  std::vector<uint64_t> answering;
+  for (const joining::Standing& other : survey.answers) {
+    const auto is_it = [&other](const InitialMember& named) {
+      const std::vector<std::string> urls = UrlTexts(named.peer_urls);
+      return std::ranges::find_first_of(urls, other.peer_urls()) != urls.end();
+    };
+    if (other.membership_index() != 0 && std::ranges::any_of(config.initial_cluster, is_it))
+      answering.push_back(other.cluster_id());
   }
-  const storage::MemberIdentity& identity = member.identity;
-  const InitialIds wanted = ComputeIds(config);
-  const bool has_same_id = wanted.self == identity.member_id;
-  if (has_same_id && wanted.cluster_id == identity.cluster_id) return absl::OkStatus();
-  const bool is_anothers = !has_same_id && identity.name != config.name &&
-                           std::any_of(config.initial_cluster.begin(), config.initial_cluster.end(),
-                                       [&identity](const InitialMember& m) { return m.name == identity.name; });
-  if (is_anothers) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("data directory ", member.data_dir->path(), " belongs to member ", HexId(identity.member_id), " (",
-                     identity.name, "), but the flags name this one ", config.name,
-                     "; name another --data-dir, or correct --name. If the members have exchanged their directories, "
-                     "add --initial-cluster-state=existing"));
-  }
-  if (!has_same_id && !member.data_dir->has_outgrown_flags() && !config.force_new_cluster && !config.drill) {
-    // The members in --initial-cluster must belong to this member's cluster. If none answers, a matching cluster token
-    // is enough.
-    std::vector<joining::Standing> lists = survey.answers;
-    std::erase_if(lists, [&wanted](const joining::Standing& other) {
-      return other.membership_index() == 0 || std::ranges::none_of(wanted.members, [&other](const auto& named) {
-               return std::ranges::find_first_of(named.peer_urls, other.peer_urls()) != named.peer_urls.end();
-             });
-    });
-    const bool others_are_ours = std::any_of(
-        lists.begin(), lists.end(), [&identity](const auto& list) { return list.cluster_id() == identity.cluster_id; });
-    const bool has_same_token = ComputeMemberId(ListedUrls(member), config.initial_cluster_token) == identity.member_id;
-    if (!others_are_ours && (!lists.empty() || !has_same_token)) {
-      const uint64_t other = lists.empty() ? wanted.cluster_id : lists.front().cluster_id();
-      return Refused(member, absl::StrCat("belongs to cluster ", HexId(identity.cluster_id),
-                                          ", but the flags describe cluster ", HexId(other)));
-    }
-  }
-  return absl::OkStatus();
+  return CheckFlags(config, member.identity, member.data_dir->has_outgrown_flags(), ListedUrls(member), answering);
+}
+
+absl::Status CheckFlagsAhead(const Config& config, const storage::MemberIdentity& identity) {
+  const std::optional<PeerUrls> settled = ReadSettledUrls(config.data_dir);
+  std::vector<uint64_t> answering;
+  if (config.initial_cluster.size() > 1 || !settled.has_value()) answering.push_back(identity.cluster_id);
+  const bool has_outgrown_flags =
+      ::access(absl::StrCat(config.data_dir, "/", storage::kOutgrownName).c_str(), F_OK) == 0;
+  return CheckFlags(config, identity, has_outgrown_flags, UsableUrls(settled.value_or(PeerUrls())), answering);
 }
 
 std::vector<PeerAddress> HintsOf(const Config& config, const Bootstrapped& member) {

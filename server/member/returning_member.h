@@ -1,7 +1,7 @@
 #pragma once
 
 // Checks the flags of a member that restarts with existing data. The data directory determines its identity, and the
-// flags give the current addresses of it and its peers. The functions need the member's state to be open.
+// flags give the current addresses of it and its peers. A `member` must have its state open.
 
 #include <string>
 #include <vector>
@@ -16,6 +16,8 @@ namespace keel::server {
 // Returns kFailedPrecondition if the flags describe a different cluster than the data directory does. Changed addresses
 // are allowed.
 absl::Status CheckFlags(const Config& config, const Bootstrapped& member, const Survey& survey);
+// Does the same without the state and the peers, so it fails only if no answer of theirs could help.
+absl::Status CheckFlagsAhead(const Config& config, const storage::MemberIdentity& identity);
 
 // Returns the addresses in --initial-cluster that differ from the state's, because the other members may have moved
 // too.

@@ -25,9 +25,11 @@
 #include "server/member/member_auth.h"
 #include "server/member/member_encryption.h"
 #include "server/member/member_tls.h"
+#include "server/member/returning_member.h"
 #include "server/member/start/last_place.h"
 #include "server/member/start/lost_identity.h"
 #include "server/member/start/mount_table.h"
+#include "server/member/start/other_paths.h"
 #include "server/transport/http/client_listener.h"
 #include "server/transport/net/listen_socket.h"
 #include "storage/data_dir.h"
@@ -206,8 +208,11 @@ absl::Status CheckStart(Config config) {
   KEEL_ASSIGN_OR_RETURN(const std::unique_ptr<storage::KeyScope> key_scope, UnlockDataDir(config, keys));
   if (!identity.has_value()) {
     KEEL_RETURN_IF_ERROR(CheckFoundersDiffer(config));
+    if (const std::optional<std::string> other = FindPassedOverPath(config, 0); other.has_value())
+      KEEL_LOG_WARN("--data-dir is empty, but another one has served at this address", {{"other-data-dir", *other}});
     return CheckFirstStart(config);
   }
+  KEEL_RETURN_IF_ERROR(CheckFlagsAhead(config, *identity));
   KEEL_RETURN_IF_ERROR(CheckOwnFiles(config));
   KEEL_RETURN_IF_ERROR(storage::CheckLogFormat(config.data_dir + "/log"));
   if (storage::CanRepairCurrentFiles(config.data_dir + "/state")) return absl::OkStatus();

@@ -160,7 +160,7 @@ std::string HowToUseLog(const joining::Standing& member, const std::vector<const
   if (start > 1) {
     absl::StrAppend(&how, ", if the backup or archive reaches entry ", start);
   } else if (HaveSameOrigin(member.founding_id(), storage::EmptyBeginning())) {
-    how += ", also without a backup";
+    how += ", also without a backup, by `keelctl restore --with-log` alone";
   } else {
     how += ", if you have a backup, or the data from which the cluster was restored or imported";
   }

@@ -62,7 +62,8 @@ absl::Status CheckIsEmpty(const Config& config) {
     return absl::OkStatus();
   return absl::DataLossError(absl::StrCat(
       "data directory ", config.data_dir,
-      " holds data but no file MEMBER that says whose; restore that file, or give this member an empty directory"));
+      " holds data but no file MEMBER that says whose; restore that file, or give this member an empty directory. "
+      "If no other member has the data, give this directory to `keelctl snapshot restore` (docs/outage.md)"));
 }
 
 raft::EntryId PositionOf(const storage::StateStore& store) {

@@ -205,7 +205,8 @@ class Lobby {
   absl::StatusOr<Survey> AskAsMember(const Situation& situation, const raftpb::PeerHello& hello) {
     Survey survey = inquiry_.Ask(situation, &hello);
     const auto is_led = [&survey] { return absl::c_any_of(survey.answers, std::mem_fn(&joining::Standing::leads)); };
-    const bool could_elect = HasAdmittedState(situation.own) && situation.own.voters_size() > 1 && !config_.drill;
+    const bool could_elect =
+        HasAdmittedState(situation.own) && IsVoter(situation.own) && !IsOnlyVoter(situation.own) && !config_.drill;
     if (!could_elect || is_led() || port_.is_open() || !options_.on_wait) return survey;
     KEEL_RETURN_IF_ERROR(port_.Open(Tls()));
     const absl::Time end = Clock::Real().Now() + std::clamp(absl::Milliseconds(config_.election_ms) / 4,
@@ -356,13 +357,13 @@ class Lobby {
   // The member does not wait, because programs start unrelated clusters at the same address, one after the other.
   void WarnOfPassedOverPath(uint64_t directory_id = 0) {
     if (config_.drill || (directory_id == 0 && HasUnspentConsent(config_))) return;
-    const std::optional<VolumeNote> other = FindPassedOverNote(config_, directory_id);
+    const std::optional<std::string> other = FindPassedOverPath(config_, directory_id);
     if (!other.has_value()) return;
     gone_back_ = absl::StrCat("another data directory has served at the address of ", config_.name,
                               ", and has writes that its present one lacks; its log names the path");
     KEEL_LOG_WARN(
         "another data directory has served at this address, and has writes that this one lacks; check --data-dir",
-        {{"data-dir", config_.data_dir}, {"other-data-dir", other->real_dir}});
+        {{"data-dir", config_.data_dir}, {"other-data-dir", *other}});
   }
 
   // `member` is of the cluster if that exists already, and otherwise null.

@@ -132,14 +132,14 @@ std::optional<VolumeNote> ReadLastServedNote(const Config& config) {
   return *last;
 }
 
-std::optional<VolumeNote> FindPassedOverNote(const Config& config, uint64_t directory_id) {
+std::optional<std::string> FindPassedOverPath(const Config& config, uint64_t directory_id) {
   for (const VolumeNote& note : NotesOfPlace(config)) {
     if (!note.has_served) continue;
     // What has run before this path was passed over at an earlier start.
     if (note.real_dir == RealDir(config.data_dir)) break;
     const bool is_related = directory_id == 0 || note.predecessor_id == directory_id ||
                             IsRestoreFromBefore(absl::FromUnixMicros(note.started_at), config);
-    if (is_related && note.has_writes && IsStillElsewhere(note, config)) return note;
+    if (is_related && note.has_writes && IsStillElsewhere(note, config)) return note.real_dir;
   }
   return std::nullopt;
 }

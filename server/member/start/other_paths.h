@@ -35,9 +35,9 @@ std::optional<std::string> FindLaterPath(const Config& config, const VolumeNote&
 // removed the member's own note.
 std::optional<VolumeNote> ReadLastServedNote(const Config& config);
 
-// Returns the note of a directory with writes that has served since this one, and is still there. That directory may be
+// Returns the path of a directory with writes that has served since this one, and is still there. That directory may be
 // of an unrelated cluster. `directory_id` is zero for an empty directory.
-std::optional<VolumeNote> FindPassedOverNote(const Config& config, uint64_t directory_id);
+std::optional<std::string> FindPassedOverPath(const Config& config, uint64_t directory_id);
 
 // Returns the note of a member that has replaced this one at its peer URLs, has applied more than it ever has, and is
 // still there under another path.

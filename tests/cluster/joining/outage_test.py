@@ -424,6 +424,46 @@ class ConsentTest(OutageCase):
                 self.assertIn("the last start had it too", run(*argv).text)
             self.launch(a)
 
+    def test_a_check_foresees_flags_that_do_not_fit_the_directory(self):
+        def check(member, *flags):
+            return run(*member.argv(), *flags, "--check")
+
+        (single,) = self.launch(*self.static(1))
+        a, b, _ = self.launch(*self.static(3))
+        self.put(single)
+        self.wait(lambda: os.path.exists(f"{single.name}/ADVERTISED"))
+        for member, flag, text in (single, "--initial-cluster-token=other", "but the flags describe cluster"), (a, f"--data-dir={b.name}", "belongs to member"):
+            self.assertEqual(check(member).returncode, 0)
+            member.stop()
+            done = check(member, flag)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn(text, done.text)
+        self.assertEqual(check(a, "--initial-cluster-token=other").returncode, 0)  # Its peers would vouch for it.
+        self.assertIn("another one has served at this address", check(single, "--data-dir=mistyped").text)
+
+    def test_an_observer_over_its_quota_refuses_only_its_own_clients(self):
+        (a,) = self.launch(*self.members(1, *QUICK, size=1))
+        a.call("kv/put", key=b64("large"), value=b64("x" * 400_000))
+        (observer,) = self.members(1, *QUICK, f"--join={a.peer_url}", "--quota-backend-bytes=100000", size=1, first=20)
+        self.launch(observer)
+        for number in range(20):
+            self.assertIn("header", a.call("kv/put", key=b64(f"k{number}")))
+            self.assertIn("database space exceeded", observer.ctl("put", "refused", "v").text)
+        self.assertEqual((self.has(a, "refused"), "alarm raised" in a.log()), (False, False))
+
+    def test_a_single_member_without_its_small_files_is_told_how_to_keep_its_writes(self):
+        (a,) = self.launch(*self.static(1))
+        self.put(a)
+        a.stop()
+        for path in pathlib.Path(a.name).iterdir():
+            if path.is_file():
+                path.unlink()
+        self.refuses(a, "give this directory to `keelctl snapshot restore`")
+        must(KEELCTL, "snapshot", "restore", a.name, "--data-dir=restored", f"--name={a.name}",
+             "--initial-cluster=" + a.settings["initial-cluster"], f"--initial-advertise-peer-urls={a.peer_url}")
+        a.set("--data-dir=restored")
+        self.assertTrue(self.has(*self.launch(a)))
+
     def test_force_new_cluster_is_spent_by_a_start_that_does_not_find_its_member(self):
         self.inherited = {**os.environ, "CACHE_DIRECTORY": os.path.abspath("cache")}
         a, b, c = self.launch(*self.static(3))
