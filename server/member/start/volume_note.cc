@@ -125,15 +125,12 @@ uint32_t ConsentOf(const Config& config) {
   return config.form_empty || !config.restore_from.empty() ? Crc32c(config.restore_from) | 1 : 0;
 }
 
-bool HasFreshConsent(const Config& config, const VolumeNote& note) {
-  return ConsentOf(config) != 0 && (ConsentOf(config) != note.consent || !(MayHaveServed(note) || note.was_emptied));
-}
-
 // Returns the note of a run that has used the member's --form-empty or --restore-from up.
 std::optional<VolumeNote> NoteOfSpentConsent(const Config& config) {
   if (ConsentOf(config) == 0) return std::nullopt;
   for (const std::optional<VolumeNote>& note : {ReadVolumeNote(config), ReadLastServedNote(config)}) {
-    if (note.has_value() && !HasFreshConsent(config, *note)) return note;
+    if (note.has_value() && note->consent == ConsentOf(config) && (MayHaveServed(*note) || note->was_emptied))
+      return note;
   }
   return std::nullopt;
 }
@@ -176,7 +173,7 @@ std::vector<VolumeNote> ReadAllVolumeNotes() {
 
 std::set<std::string> FormerPeers(const Config& config) {
   std::optional<VolumeNote> note = ReadVolumeNote(config);
-  if (!note.has_value() || HasFreshConsent(config, *note)) return {};
+  if (!note.has_value() || HasUnspentConsent(config)) return {};
   const uint64_t flags_id = ComputeIds(config).cluster_id;
   // A list of several members describes another cluster on purpose. Flags that name only this one may be incomplete.
   const bool names_others = config.join.empty() && config.initial_cluster.size() > 1;
@@ -329,7 +326,7 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
           is_replaceable};
     // An empty volume in the very same place is a replaced disk, but no peer can refill that of a single member.
     if (found.own.directory_id() == 0 && now->mounts > 0 && is_exchanged && !has_moved && note.members.empty() &&
-        note.has_writes && !HasFreshConsent(config, note)) {
+        note.has_writes && !HasUnspentConsent(config)) {
       return WrongVolume{absl::StrCat(part,
                                       " is on another volume now, which is empty, and no other member has its writes; "
                                       "mount the right one, or restore a backup",
