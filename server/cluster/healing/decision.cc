@@ -34,10 +34,6 @@ bool HasUnfinishedRecovery(const Situation& now) {
          now.record.recovery().founding_id() == now.own.founding_id();
 }
 
-bool Lists(const Standing& lister, const Standing& member) {
-  return std::ranges::count(lister.members(), member.member_id(), &Standing::Member::id) > 0;
-}
-
 Decision::Witness AsWitness(const Standing& member) { return {member.name(), EndOf(member.ancestry()).index.value()}; }
 
 // The rules in the order of the table in README.md. Each returns nullopt if it does not apply.
@@ -245,34 +241,52 @@ class StartRules {
     const bool is_elder =
         HasFalseTenure(own_, winner) || (own_.serves_since() != 0 && ElderRival(own_, survey_) == &winner) ||
         TenureOf(Fellows(winner, survey_)).since < std::max(own_.serves_since(), now_.record.started_at());
-    decision.yields =
-        CouldHaveGoneOn() && (IsAlive(winner) || HasWaited()) && (is_elder || winner.last_index() >= own_.last_index());
+    decision.yields = CouldHaveGoneOn() && (IsAlive(winner) || HasWaited()) && !IsIdle(winner) &&
+                      (is_elder || winner.last_index() >= own_.last_index());
     if (decision.yields) decision.witness = AsWitness(winner);
     return decision;
   }
+  // `token` is empty if the member cannot return to the other side by itself.
   Decision AwaitChoice(const std::string& why, const std::string& token, const Standing& winner) const {
     const std::string& longer = winner.last_index() >= own_.last_index() ? winner.name() : own_.name();
+    const std::string give_up =
+        token.empty()
+            ? "stop this side, and add its members there with empty directories"
+            : absl::StrCat("restart ", own_.name(), " with --accept-data-loss=", token, " to give its entries up",
+                           own_.recover_file().empty() ? "" : "; its --recover-file takes that token too");
     return AsYielded(
         {kWait,
-         absl::StrCat(why, "; ", longer, " has the longer log", kChooseSide, "stop the side of ", winner.name(), " at ",
-                      absl::StrJoin(winner.peer_urls(), ","), ", move its directories away, and ask again, or restart ",
-                      own_.name(), " with --accept-data-loss=", token, " to give its entries up",
-                      own_.recover_file().empty() ? "" : "; its --recover-file takes that token too")},
+         absl::StrCat(why, "; ", longer, " has the longer log",
+                      HasReplaced(own_, winner) ? ", and a recovery of this side has given the other one up" : "",
+                      kChooseSide, "stop the side of ", winner.name(), " at ", absl::StrJoin(winner.peer_urls(), ","),
+                      ", move its directories away, and ask again, or ", give_up)},
         winner);
   }
   // A member that wakes from a pause believes in its leader for a while.
   bool IsAlive(const Standing& rival) const {
-    return now_.rivalled >= kPatienceTimeouts || own_.has_yielded() ||
+    return now_.rivalled >= kPatienceTimeouts || own_.has_yielded() || rival.waits() ||
            Fellows(rival, survey_).CanElect(&Standing::has_leader);
+  }
+  bool IsIdle(const Standing& other) const {
+    return !absl::c_linear_search(fellows_.all(), &other) && IsIdleBehind(Fellows(other, survey_), fellows_);
   }
   // Once its whole side has stopped, the member goes on as one that has started beside the rival.
   Verdict Rivalled() const {
     const Standing* const rival = ElderRival(own_, survey_);
-    if (rival == nullptr || !IsAmongTheLiving() || !IsAlive(*rival)) return std::nullopt;
+    if (rival == nullptr || !(IsAmongTheLiving() || rival->waits()) || !IsAlive(*rival)) return AwaitIdleSide();
     return AsYielded(
-        Decision{kWait, absl::StrCat("two majorities serve this cluster, and that of ", rival->name(),
+        Decision{kWait, absl::StrCat("this cluster has two majorities, and that of ", rival->name(),
                                      " has come first; this side stops, and keeps its data (docs/outage.md)")},
         *rival);
+  }
+  // The member must keep answering, or that side would not find the majority for which it stops.
+  Verdict AwaitIdleSide() const {
+    const Standing* const idle = FindAnswer([this](const Standing& other) { return !other.waits() && IsIdle(other); });
+    if (idle == nullptr || !own_.waits() || !fellows_.CanElect(CanVote)) return std::nullopt;
+    return Decision{kWait,
+                    absl::StrCat(idle->name(), " at ", absl::StrJoin(idle->peer_urls(), ","),
+                                 " has served on older data, and has taken no write; its side stops once it reaches a "
+                                 "majority of this one, and you may stop it without any loss")};
   }
 
   // The member has served nobody since its consent, but its log already says that it is the only one.
@@ -344,7 +358,8 @@ class StartRules {
     const bool is_accepted = !AwaitsAdmission(own_) && fork.has_value() && leader->rollback_index() >= *fork &&
                              !leader->rollback_is_unasked();
     if (!Accepts(token) && (!is_accepted || CouldHaveGoneOn())) return AwaitChoice(why, token, *leader);
-    const bool keeps_id = Lists(*leader, own_) && !own_.is_outdated() && !now_.has_lost_vote && !now_.record.leaves();
+    const bool keeps_id =
+        FindListed(*leader, own_) != nullptr && !own_.is_outdated() && !now_.has_lost_vote && !now_.record.leaves();
     if (keeps_id) return Decision{.step = kRepair, .reason = why, .drops_fork = true};
     return flags_.joins ? JoinAnew(why) : Decision{kRefuse, absl::StrCat(why, ". ", storage::kLostMemberAdvice)};
   }
@@ -391,7 +406,7 @@ class StartRules {
              const bool has_applied = other.applied_index() == other.last_index() ||
                                       (HasState(own_) && other.applied_index() >= own_.last_index());
              return other.leads() && other.founding_id() == own_.founding_id() && has_applied &&
-                    other.last_term() > own_.last_term() && !Lists(other, own_);
+                    other.last_term() > own_.last_term() && FindListed(other, own_) == nullptr;
            }) != nullptr;
   }
 
@@ -405,6 +420,10 @@ class StartRules {
       const Standing* const fork = FindAnswer([this](const Standing& other) {
         return !other.caller_is_forked().empty() && !HasFoundedAgain(other, own_) && Competes(other);
       });
+      // The other voters may learn of that side only from this member, and would serve beside it after an exit.
+      if (fork != nullptr && own_.voters_size() > 1 && !ClaimsFoundingOf(*fork))
+        return AwaitChoice("another founding of this cluster serves, and each may hold writes that the other lacks", "",
+                           *fork);
       if (fork != nullptr) return AsYielded({kRefuse, fork->caller_is_forked()}, *fork);
       const Standing* const forced = FindAnswer([this](const Standing& other) {
         return other.caller_is_removed() && (other.has_leader() || Replaces(other)) && Competes(other);
@@ -424,11 +443,13 @@ class StartRules {
     if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);
     return AwaitChoice(absl::StrCat(why, ", and may lack writes that ", own_.name(), " holds"), token, *heir);
   }
-  bool Competes(const Standing& other) const { return Compete(own_, other) || Replaces(other); }
-  bool Replaces(const Standing& other) const {
-    return other.founding_id() != own_.founding_id() && !HasSideYielded(other, survey_) &&
-           (absl::c_linear_search(other.former_foundings(), own_.founding_id()) || HasGivenUp(other, own_));
+  bool ClaimsFoundingOf(const Standing& rival) const {
+    return FindAnswer([&](const Standing& other) {
+             return other.founding_id() == rival.founding_id() && Claims(own_, other);
+           }) != nullptr;
   }
+  bool Competes(const Standing& other) const { return Compete(own_, other) || Replaces(other); }
+  bool Replaces(const Standing& other) const { return HasReplaced(other, own_) && !HasSideYielded(other, survey_); }
   bool IsReplaced() const {
     return FindAnswer([this](const Standing& other) { return Replaces(other); }) != nullptr;
   }
@@ -637,7 +658,7 @@ void RememberRecovery(const Situation& now, joining::Record* record) {
   *record->mutable_recovery() = EndOfData(now.own);
   // A crash may have kept the last recovery from the layout, so that one is kept too.
   auto& former = *record->mutable_former_foundings();
-  if (!now.flags.joins || now.own.founding_id() == 0 || absl::c_linear_search(former, now.own.founding_id())) return;
+  if (now.own.founding_id() == 0 || absl::c_linear_search(former, now.own.founding_id())) return;
   if (former.size() > 1) former.erase(former.begin());
   former.Add(now.own.founding_id());
 }

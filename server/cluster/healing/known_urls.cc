@@ -44,7 +44,8 @@ bool IsStraggler(const joining::Standing& own, const joining::Standing& process)
 bool IsSecondLeader(const joining::Standing& own, const joining::Standing& process) {
   // A wrong `member update` makes the leader's own URL a former one.
   if (absl::c_equal(process.peer_urls(), own.peer_urls())) return false;
-  const bool is_ours = process.founding_id() == own.founding_id() || HasGivenUp(own, process);
+  const bool is_ours =
+      process.founding_id() == own.founding_id() || HasGivenUp(own, process) || ShareFormerFounding(own, process);
   return process.cluster_id() == own.cluster_id() && is_ours && process.leads() &&
          absl::c_none_of(own.members(), [&process](const auto& listed) { return IsAt(listed, process); });
 }

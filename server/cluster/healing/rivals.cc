@@ -9,12 +9,6 @@
 namespace keel::server {
 namespace {
 
-bool Claims(const joining::Standing& lister, const joining::Standing& process) {
-  return absl::c_any_of(lister.members(), [&process](const joining::Standing::Member& listed) {
-    return !listed.is_unlisted() && IsAt(listed, process);
-  });
-}
-
 bool ClaimsMemberOf(const joining::Standing& lister, const Fellows& side) {
   // The first member of a side to stop may be the only one that the rival lists.
   return absl::c_any_of(side.all(), [&lister](const auto* member) {
@@ -27,7 +21,7 @@ bool ClaimsMemberOf(const joining::Standing& lister, const Fellows& side) {
 int64_t ServesSince(const Fellows& side, const joining::Standing& rival) {
   const auto is_removed = [&rival](const joining::Standing* member) {
     return member->founding_id() == rival.founding_id() && member->membership_index() < rival.membership_index() &&
-           std::ranges::count(rival.members(), member->member_id(), &joining::Standing::Member::id) == 0;
+           FindListed(rival, *member) == nullptr;
   };
   int64_t since = TenureOf(side).since;
   if (!absl::c_all_of(side.all(), is_removed)) return since;
@@ -37,16 +31,14 @@ int64_t ServesSince(const Fellows& side, const joining::Standing& rival) {
   return since;
 }
 
-// The other side may have removed that member before its recovery, without its knowledge. Without --join only the
-// member itself remembers the recovery, so those that it has added since could not stop with it.
+// The other side may have removed that member before its recovery, without its knowledge. Without --join, version 0.3
+// keeps a recovery only in the member's own record, so those that it has added since could not stop with it.
 bool HasRecoveredFrom(const joining::Standing& member, const joining::Standing& other) {
   // Each of two recoveries from one founding was meant to replace the other side.
   const bool is_sibling = IsOnlyVoter(other) && member.has_recovery() && other.has_recovery() &&
                           member.recovery().founding_id() == other.recovery().founding_id();
-  const auto& former = member.former_foundings();
-  const bool shares_former = absl::c_find_first_of(former, other.former_foundings()) != former.end();
   return member.founding_id() != other.founding_id() &&
-         (absl::c_linear_search(former, other.founding_id()) || shares_former ||
+         (absl::c_linear_search(member.former_foundings(), other.founding_id()) || ShareFormerFounding(member, other) ||
           (IsOnlyVoter(member) && (HasGivenUp(member, other) || is_sibling)));
 }
 
@@ -73,7 +65,26 @@ bool HasHadResumedLeader(const joining::Standing& member, const joining::Standin
   return FirstElectionAfter(member.ancestry(), began) > FirstElectionAfter(other.ancestry(), began);
 }
 
+// Returns true if `member` was recovered from a copy of a directory whose original answers in `side`, at its listed
+// address and with all that the copy had. That is how drills are done with etcd, and it has given no member up.
+bool IsRecoveredCopy(const joining::Standing& member, const Fellows& side) {
+  if (!IsOnlyVoter(member) || !member.has_recovery()) return false;
+  joining::Ancestry copied = member.ancestry();
+  CutAncestry(member.recovery().last_index(), &copied);
+  return side.Newest([&](const joining::Standing& original) {
+    return original.member_id() == member.member_id() && HasReplaced(member, original) &&
+           IsListedWhereItRuns(original, original) && original.last_index() >= member.recovery().last_index() &&
+           !MayHaveForked(copied, original.ancestry());
+  }) != nullptr;
+}
+
 }  // namespace
+
+bool Claims(const joining::Standing& lister, const joining::Standing& process) {
+  return absl::c_any_of(lister.members(), [&process](const joining::Standing::Member& listed) {
+    return !listed.is_unlisted() && IsAt(listed, process);
+  });
+}
 
 Tenure TenureOf(const Fellows& side) {
   if (side.Newest(&joining::Standing::owes_rollback) != nullptr) return {};
@@ -87,12 +98,11 @@ Tenure TenureOf(const Fellows& side) {
 }
 
 bool HasFoundedAgain(const joining::Standing& founder, const joining::Standing& lister) {
-  const auto is_former_self = [&founder](const joining::Standing::Member& listed) {
-    return listed.id() == founder.member_id() && listed.directory_id() != 0 &&
-           listed.directory_id() != founder.directory_id();
-  };
+  const joining::Standing::Member* const seat = FindListed(lister, founder);
+  const bool has_former_self =
+      seat != nullptr && seat->directory_id() != 0 && seat->directory_id() != founder.directory_id();
   if (founder.founding_id() == lister.founding_id() || founder.has_recovery() || founder.owes_rollback() ||
-      founder.rollback_index() != 0 || absl::c_none_of(lister.members(), is_former_self))
+      founder.rollback_index() != 0 || !has_former_self)
     return false;
   if (IsOnlyVoter(founder)) return lister.voters_size() > 2;
   const auto has_left = [](const joining::Standing& one, const joining::Standing& other) {
@@ -119,32 +129,67 @@ bool Compete(const joining::Standing& one, const joining::Standing& other) {
   return is_unknown || one.founding_id() == other.founding_id() || counts_on(one, other) || counts_on(other, one);
 }
 
+bool IsIdleBehind(const Fellows& side, const Fellows& other) {
+  const joining::Standing& member = *side.all().front();
+  const joining::Standing* const holder = other.Newest(HasState);
+  const int64_t since = TenureOf(side).since;
+  if (holder == nullptr || since == Tenure::kNever) return false;
+  // A token or a flag alone stops no majority that serves.
+  if (holder->founding_id() != member.founding_id() && IsOnlyVoter(*holder)) return false;
+  uint64_t earlier_index = 0;
+  for (const joining::Ancestry::Term& term : holder->ancestry().terms()) {
+    if (term.began_at() != 0 && term.began_at() < since) earlier_index = term.last_index();
+  }
+  const auto is_idle_behind = [&](const joining::Standing* each) {
+    const auto agrees = [&](uint64_t index) { return AgreeUpTo(index, each->ancestry(), holder->ancestry()); };
+    const bool has_consent = each->rollback_index() != 0 && !each->rollback_is_unasked();
+    if (each->waits()) return true;
+    if (each->written_index() == 0 || each->ancestry().terms().empty()) return false;
+    // An ancestry begins after the first state, which has all the writes if no client has made one since.
+    const uint64_t written = std::max(each->written_index(), each->ancestry().terms(0).first_index());
+    return written < earlier_index && agrees(written) && !agrees(earlier_index) &&
+           (!has_consent || agrees(each->rollback_index()));
+  };
+  return absl::c_all_of(side.all(), is_idle_behind) &&
+         absl::c_any_of(other.all(), [&member](const auto* each) { return Claims(member, *each); });
+}
+
 const joining::Standing* ElderRival(const joining::Standing& own, const Survey& survey) {
   const Fellows ours(own, survey);
   // A version before 0.4 does not tell since when it serves.
   if (absl::c_any_of(ours.all(), [](const auto* member) { return IsOlderVersion(*member) && !member->waits(); }))
     return nullptr;
   for (const joining::Standing& other : survey.answers) {
-    if (!other.has_leader() || other.cluster_id() != own.cluster_id() || other.member_id() == own.member_id() ||
+    if (other.cluster_id() != own.cluster_id() || other.member_id() == own.member_id() ||
         absl::c_linear_search(ours.all(), &other))
       continue;
     const Fellows theirs(other, survey);
+    if (IsIdleBehind(ours, theirs) && theirs.CanElect(CanVote)) return &other;
+    if (!other.has_leader() || (IsIdleBehind(theirs, ours) && ours.CanElect(CanVote))) continue;
     // Sides that have removed each other's members are separate clusters, unless one was meant to replace the other.
     if (!ClaimsMemberOf(own, theirs) && !ClaimsMemberOf(other, ours) && !HasRecoveredFrom(own, other) &&
         !HasRecoveredFrom(other, own))
       continue;
-    if (HasFalseTenure(other, own)) continue;
-    if (HasFalseTenure(own, other)) return &other;
+    if (HasFalseTenure(other, own) || IsRecoveredCopy(other, ours)) continue;
+    if (HasFalseTenure(own, other) || IsRecoveredCopy(own, theirs)) return &other;
     // Both sides compare the same numbers, so wrong clocks can change which side yields, but cannot make both yield.
     if (ServesSince(theirs, own) < ServesSince(ours, other)) return &other;
   }
   return nullptr;
 }
 
+bool MayTellOfCallers(const joining::Standing& own, const joining::Request& request) {
+  joining::Standing caller;
+  caller.set_member_id(request.member_id());
+  *caller.mutable_peer_urls() = request.peer_urls();
+  return !own.waits() || !CanVote(own) || FindListed(own, caller) == nullptr || IsListedWhereItRuns(own, caller);
+}
+
 Survey WithoutClones(const joining::Standing& own, const Survey& survey) {
   Survey kept = survey;
-  if (!own.waits() || own.has_yielded() || ElderRival(own, survey) != nullptr) return kept;
   const Fellows fellows(own, survey);
+  std::erase_if(kept.answers, [&fellows](const joining::Standing& other) { return IsRecoveredCopy(other, fellows); });
+  if (!own.waits() || own.has_yielded() || ElderRival(own, survey) != nullptr) return kept;
   for (const joining::Standing* const leader : fellows.all()) {
     if (!leader->leads() || !leader->outgoing_voters().empty() || !IsListedWhereItRuns(*leader, own)) continue;
     const auto votes = absl::c_count_if(fellows.all(), [leader](const joining::Standing* member) {

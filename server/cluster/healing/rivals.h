@@ -8,6 +8,9 @@
 
 namespace keel::server {
 
+// Returns true if `lister` has any member at the address of `process`, so that all of its side call there.
+bool Claims(const joining::Standing& lister, const joining::Standing& process);
+
 // Says since when a side serves. A starting member takes it over from its side, so it outlasts a rolling restart.
 struct Tenure {
   static constexpr int64_t kNever = INT64_MAX;
@@ -30,11 +33,23 @@ bool HasFalseTenure(const joining::Standing& member, const joining::Standing& ot
 // addresses.
 bool Compete(const joining::Standing& one, const joining::Standing& other);
 
-// Returns a member that has a leader, and whose side outranks that of `own`, or null.
+// Returns true if `side` runs, has begun to serve without entries that `other` had committed by then, and has had
+// neither a client's write nor an operator's consent since. It must also count on a member of `other`, because copies
+// of a whole cluster look like a cluster that has moved. Such a side gives stale answers, and loses nothing by
+// stopping.
+bool IsIdleBehind(const Fellows& side, const Fellows& other);
+
+// Returns a member whose side outranks that of `own`, or null. That member has a leader, unless it is of a sound
+// majority and the side of `own` IsIdleBehind() it.
 const joining::Standing* ElderRival(const joining::Standing& own, const Survey& survey);
 
+// Copies of a cluster's volumes know only the originals' addresses. If an original that is still starting told them of
+// each other, they would elect a leader, and take the originals' places.
+bool MayTellOfCallers(const joining::Standing& own, const joining::Request& request);
+
 // Copies of a cluster's volumes may serve at other addresses. Returns the survey without them, if a leader lists the
-// starting member at its own address, has a majority without it, and its side does not have to yield to them.
+// starting member at its own address, has a majority without it, and its side does not have to yield to them. It also
+// leaves out a single member that was recovered from a copy, while the original of that copy answers on this side.
 Survey WithoutClones(const joining::Standing& own, const Survey& survey);
 
 }  // namespace keel::server

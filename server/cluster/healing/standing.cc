@@ -128,10 +128,14 @@ bool IsAt(const Standing::Member& listed, const Standing& process) {
   return absl::c_find_first_of(listed.peer_urls(), process.peer_urls()) != listed.peer_urls().end();
 }
 
+const Standing::Member* FindListed(const Standing& lister, const Standing& process) {
+  const auto listed = std::ranges::find(lister.members(), process.member_id(), &Standing::Member::id);
+  return listed != lister.members().end() ? &*listed : nullptr;
+}
+
 bool IsListedWhereItRuns(const Standing& lister, const Standing& process) {
-  return absl::c_any_of(lister.members(), [&process](const Standing::Member& listed) {
-    return listed.id() == process.member_id() && IsAt(listed, process);
-  });
+  const Standing::Member* const listed = FindListed(lister, process);
+  return listed != nullptr && IsAt(*listed, process);
 }
 
 std::vector<std::string> BarredVoters(const Standing& own, const Survey& survey) {
@@ -182,6 +186,15 @@ bool HasToken(const Standing& member) { return !member.recovery_token().empty() 
 
 bool HasGivenUp(const Standing& member, const Standing& other) {
   return member.has_recovery() && member.recovery().founding_id() == other.founding_id();
+}
+
+bool HasReplaced(const Standing& member, const Standing& other) {
+  return member.founding_id() != other.founding_id() &&
+         (absl::c_linear_search(member.former_foundings(), other.founding_id()) || HasGivenUp(member, other));
+}
+
+bool ShareFormerFounding(const Standing& one, const Standing& other) {
+  return absl::c_find_first_of(one.former_foundings(), other.former_foundings()) != one.former_foundings().end();
 }
 
 bool IsVoter(const Standing& member) { return absl::c_linear_search(member.voters(), member.member_id()); }
@@ -278,9 +291,8 @@ bool Fellows::WouldElect(const Standing& candidate, Test votes) const {
   if (!votes(candidate) || !membership.IsVoter(raft::MemberId(candidate.member_id()))) return false;
   // A voter whose log has lost its promotion takes itself for an observer, and refuses to vote.
   const auto observes = [](const Standing& voter) {
-    return absl::c_any_of(voter.members(), [&voter](const Standing::Member& listed) {
-      return listed.id() == voter.member_id() && listed.is_observer();
-    });
+    const Standing::Member* const listed = FindListed(voter, voter);
+    return listed != nullptr && listed->is_observer();
   };
   return raft::HoldsForQuorum(membership, [&](raft::MemberId id) {
     return std::ranges::any_of(all_, [&](const Standing* voter) {
@@ -312,9 +324,8 @@ std::vector<const Standing*> Fellows::DonorsFor(const Standing& member) const {
     // A missing log may come back and begin after the donor's state, unless that is up to date.
     if (member.log() == Standing::MISSING && !donor->has_leader()) continue;
     if (is_sound && (donor->has_leader() || donor->last_index() >= member.synced_index())) continue;
-    const bool knows_member = absl::c_any_of(
-        donor->members(), [&member](const Standing::Member& listed) { return listed.id() == member.member_id(); });
-    if (knows_member && donor->applied_index() >= std::max<uint64_t>(needed, 1)) donors.push_back(donor);
+    if (FindListed(*donor, member) != nullptr && donor->applied_index() >= std::max<uint64_t>(needed, 1))
+      donors.push_back(donor);
   }
   std::ranges::stable_sort(donors, std::greater(), [](const Standing* donor) {
     return std::tuple(donor->leads(), donor->has_leader(), donor->applied_index());
@@ -341,8 +352,8 @@ bool Fellows::HaveGoneOnWithout(const Standing& archivist) const {
            if (member.rollback_index() > archivist.last_index() ||
                absl::c_linear_search(member.served_without(), archivist.member_id()))
              return true;
-           const auto listed = std::ranges::find(member.members(), archivist.member_id(), &Standing::Member::id);
-           if (listed == member.members().end()) return member.membership_index() > archivist.last_index();
+           const Standing::Member* const listed = FindListed(member, archivist);
+           if (listed == nullptr) return member.membership_index() > archivist.last_index();
            return archivist.superseded_start() != 0 && listed->starts() > archivist.superseded_start();
          }) != nullptr;
 }

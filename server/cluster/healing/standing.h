@@ -54,6 +54,8 @@ inline std::pair<uint64_t, uint64_t> LogEnd(const joining::Recovery& end) {
 joining::Recovery EndOfData(const joining::Standing& member);
 // Returns true if the process runs at a peer URL of the listed member.
 bool IsAt(const joining::Standing::Member& listed, const joining::Standing& process);
+// Returns the member of `process` in the list of `lister`, or null.
+const joining::Standing::Member* FindListed(const joining::Standing& lister, const joining::Standing& process);
 // Returns true if `lister` has the member of `process` at one of that process's peer URLs.
 bool IsListedWhereItRuns(const joining::Standing& lister, const joining::Standing& process);
 // Returns true if no founding has admitted the directory yet. A cluster that 0.1 has founded has the founding id zero.
@@ -74,6 +76,10 @@ std::string LossTokenOf(const joining::Standing& member, const std::string& inci
 bool HasToken(const joining::Standing& member);
 // Returns true if the last recovery of `member` has left the founding of `other`.
 bool HasGivenUp(const joining::Standing& member, const joining::Standing& other);
+// Returns true if that recovery or an earlier one of its cluster has, and `member` is of another founding now.
+bool HasReplaced(const joining::Standing& member, const joining::Standing& other);
+// Returns true if the clusters of both were recovered from one founding.
+bool ShareFormerFounding(const joining::Standing& one, const joining::Standing& other);
 // Returns true for a member of a version before 0.4. It does not describe its damage, and lends no state or entries.
 bool IsOlderVersion(const joining::Standing& member);
 // Returns true for a version before 0.4 without --join, which does not say where its log ends.

@@ -52,8 +52,8 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
   for (const joining::Standing* const member : fellows.all()) {
     if (member->state() == joining::Standing::MISSING) remedies.push_back("mount the state of " + member->name());
     if (member->is_outdated() || member->successor_index() != 0) {
-      const auto seat = std::ranges::find(listed, member->member_id(), &joining::Standing::Member::id);
-      const bool has_moved = seat != listed.end() && !IsAt(*seat, *member);
+      const joining::Standing::Member* const seat = FindListed(NewestLister(fellows), *member);
+      const bool has_moved = seat != nullptr && !IsAt(*seat, *member);
       remedies.push_back(absl::StrCat("start ", member->name(), " on its latest directory",
                                       has_moved ? " at " + absl::StrJoin(seat->peer_urls(), ",") : ""));
     }

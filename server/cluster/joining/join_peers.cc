@@ -8,6 +8,7 @@
 #include "absl/synchronization/blocking_counter.h"
 #include "base/random.h"
 #include "server/cluster/healing/known_urls.h"
+#include "server/cluster/healing/rivals.h"
 #include "server/cluster/healing/standing.h"
 #include "server/cluster/peer/member_forward.h"
 #include "server/transport/net/name_lookup.h"
@@ -49,15 +50,6 @@ joining::Standing StandingOfList(const std::string& url, const peer::ListRespons
 // In TLS 1.3 a server refuses a certificate after the caller's handshake has ended, so only the text shows its alert.
 bool IsTlsRefusal(const absl::Status& status) {
   return absl::IsUnauthenticated(status) || absl::StrContains(status.message(), " alert ");
-}
-
-// Copies of a cluster's volumes know only the originals' addresses. If an original that is still starting told them of
-// each other, they would elect a leader, and take the originals' places.
-bool MayTellOfCallers(const joining::Standing& own, const joining::Request& request) {
-  return !own.waits() || !CanVote(own) || absl::c_none_of(own.members(), [&request](const auto& listed) {
-    return listed.id() == request.member_id() &&
-           absl::c_find_first_of(listed.peer_urls(), request.peer_urls()) == listed.peer_urls().end();
-  });
 }
 
 }  // namespace

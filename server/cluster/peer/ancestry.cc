@@ -180,4 +180,9 @@ bool MayHaveForked(const Ancestry& a, const Ancestry& b) {
   return IsTooOldToCompare(a, b) || IsTooOldToCompare(b, a) || FindFork(a, b).has_value();
 }
 
+bool AgreeUpTo(uint64_t index, Ancestry a, const Ancestry& b) {
+  CutAncestry(index, &a);
+  return FindTermAt(a, index) != nullptr && FindTermAt(b, index) != nullptr && !MayHaveForked(a, b);
+}
+
 }  // namespace keel::server

@@ -67,4 +67,7 @@ bool IsTooOldToCompare(const joining::Ancestry& earlier, const joining::Ancestry
 // Returns true if the two members must not exchange entries or states.
 bool MayHaveForked(const joining::Ancestry& a, const joining::Ancestry& b);
 
+// Returns true if both have committed the entry `index`, and agree up to it.
+bool AgreeUpTo(uint64_t index, joining::Ancestry a, const joining::Ancestry& b);
+
 }  // namespace keel::server

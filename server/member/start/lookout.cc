@@ -10,6 +10,7 @@
 #include "server/cluster/joining/layout.h"
 #include "server/member/member_archive.h"
 #include "server/member/server.h"
+#include "server/member/start/last_write.h"
 #include "server/member/start/volume_note.h"
 
 namespace keel::server {
@@ -147,6 +148,7 @@ joining::Standing Lookout::DescribeData() const {
   DescribeState(FactsOf(*data_.store), &own);
   DescribeStarts(parts_.network->SeenStarts(), &own);
   DescribeRaft(parts_.member->node->status().core, &own);
+  own.set_written_index(FindLastWrite(*data_.log).value());
   *own.mutable_ancestry() = data_.ancestry->Get();
   if (parts_.member->HasCaughtUp())
     own.set_serves_since(own.rollback_index() == serves_after_ ? serves_since_ : looked_at_);

@@ -254,12 +254,6 @@ class ApplierImpl final : public Applier {
     std::erase_if(*completions, [](const Completion& completion) { return completion.is_clients_write; });
   }
 
-  // Alarms and changes of versions are left out, because a repair or an operator may need them while the log is gone.
-  static bool IsClientsWrite(const command::Command& command) {
-    return !command.internal() && !command.has_alarm() && !command.has_member_attributes() &&
-           !command.has_lease_checkpoint();
-  }
-
   // Whoever is told that there is no room finds the alarm that says so. Leaves the others in `completions`.
   void AnswerRefused(std::vector<Completion>* completions) {
     const absl::Status no_space = errors::kNoSpace();

@@ -7,7 +7,7 @@ import time
 
 from backups import restore_flags
 from harness import KEELCTL, must, read, run
-from members import lose
+from members import listed, lose
 from older_copies_test import copy, without_notes
 from outage_test import QUICK, OutageCase, accept_any_loss, kill, set_aside
 
@@ -25,6 +25,16 @@ class TwoSidesTest(OutageCase):
         member.stop()
         self.launch(member)
         self.put(member, "recovered")
+
+    def add(self, member):
+        (added,) = self.static(1)
+        self.wait(lambda: member.ctl("member", "add", added.name, f"--peer-urls={added.peer_url}").returncode == 0)
+        peers = (f"{name or added.name}={each['peerURLs'][0]}" for name, each in listed(member).items())
+        added.set("--initial-cluster=" + ",".join(peers))
+        added.set("--initial-cluster-state=existing")
+        self.launch(added)
+        self.wait(lambda: not any(each.get("isLearner") for each in listed(member).values()))
+        return added
 
     def serve_unseen(self, paused, *others):
         paused.pause()
@@ -366,6 +376,7 @@ class TwoSidesTest(OutageCase):
         """Returns three stopped members, and the copies of the first two, which serve at other addresses."""
         retired = self.launch(*self.static(3))
         self.put(retired[0], "early")
+        retired[0].do("lease", "grant", "2")  # Its expiry is no write of a client.
         for member in retired:
             member.stop()
         moved = self.static(3)[:2]
@@ -386,6 +397,79 @@ class TwoSidesTest(OutageCase):
             self.wait(lambda member=member: member.process.poll() is not None or "stops serving" in member.log())
             self.assertNotIn("elected leader", member.log()[member.log_start :])
         self.assertTrue(self.has(c))
+
+    def test_retired_hosts_that_have_served_no_write_stop_for_the_members_that_start_later(self):
+        (a, b, c), moved = self.move_a_majority()
+        self.launch(c)
+        kill(c, *moved)
+        for _ in range(2):
+            kill(a, b)
+            self.launch(a, b)
+        self.wait(lambda: "found 0 leases" in a.do("lease", "list"))
+        c.launch()
+        self.says(c, "choose the side to keep")
+        self.assertFalse(self.has(a))  # One member stops no majority.
+        self.launch(moved[0])
+        self.assertTrue(all(map(self.has, (c, *self.launch(moved[1])))))
+        kill(c, *moved)
+        for member in a, b:
+            self.says(member, "has stopped for another side")
+        self.assertEqual(set_aside(), [])
+
+    def test_a_side_without_writes_stops_although_it_has_served_for_longer(self):
+        (a, b, c), moved = self.move_a_majority()
+        self.launch(c)
+        kill(c, *moved)
+        self.launch(a, b)
+        for member in a, b:
+            member.pause()
+        self.put(self.launch(c, *moved)[0], "later")
+        for member in a, b:
+            member.resume()
+        for member in a, b:
+            self.says(member, "choose the side to keep")
+        self.assertTrue(self.has(c, "later"))
+        self.assertFalse(any("stops serving" in member.log() for member in (c, *moved)))
+
+    def test_given_up_members_without_writes_stop_for_a_recovered_cluster_that_has_grown(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b)
+        self.recover(c)
+        added = self.add(c)
+        kill(c, added)
+        self.launch(a, b)
+        self.assertTrue(self.has(self.launch(c, added)[0], "recovered"))
+        for member in a, b:
+            self.wait(lambda member=member: member.process.poll() is not None)
+
+    def test_the_only_link_between_two_foundings_stays_up_to_tell_its_side(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b)
+        self.recover(c)
+        added = [self.add(c)]
+        added.append(self.add(c))
+        kill(c, *added)
+        self.put(self.launch(a, b)[0], "other side")
+        for member in c, *added:
+            member.launch()
+            self.says(member, "a recovery of this side has given the other one up")
+        self.assertTrue(self.has(a, "other side"))
+
+    def test_a_forced_copy_does_not_stop_the_cluster_in_which_its_original_starts(self):
+        members = self.launch(*self.static(3))
+        (clone,) = self.static(1)
+        members[0].stop()
+        shutil.copytree(members[0].name, clone.name)
+        self.put(self.launch(*members[:1])[0])
+        kill(*members)
+        clone.set("--force-new-cluster", "--initial-cluster-state=existing")
+        self.put(self.launch(clone)[0], "rehearsal")
+        members[0].launch()
+        self.says(members[0], "no leader yet")
+        self.launch(*members[1:])
+        self.wait(lambda: clone.process.poll() is not None)
+        self.assertTrue(all(map(self.has, members)))
+        self.assertFalse(any("stops serving" in member.log() for member in members))
 
     def cold_copies(self, kind):
         """Returns three stopped members, and members at other addresses that have copies of their directories."""
@@ -464,6 +548,19 @@ class TwoSidesTest(OutageCase):
         for member in b, c:
             self.says(member, "move its directories away")
         self.assertEqual((self.has(a), self.has(a, "other side")), (True, False))
+
+    def test_a_recovered_cluster_that_was_grown_by_hand_stops_for_an_earlier_recovery(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(b, c)
+        self.recover(a)
+        a.pause()
+        b.launch()
+        self.recover(b)
+        added = self.add(b)
+        a.resume()
+        for member in b, added:
+            self.wait(lambda each=member: "this member stops serving" in each.log())
+        self.assertTrue(self.has(a, "recovered"))
 
     def test_a_member_keeps_waiting_for_a_side_that_it_knows_only_as_callers(self):
         a, b, c = self.launch(*self.static(3))

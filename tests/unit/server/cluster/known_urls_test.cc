@@ -56,6 +56,8 @@ TEST(KnownUrlsTest, ASecondLeaderIsAnotherProcessOfTheSameFoundingAtAnUnlistedUr
   others[3].add_peer_urls("mistyped");
   others[4] = own;
   for (const joining::Standing& other : others) EXPECT_FALSE(IsSecondLeader(own, other));
+  for (joining::Standing* const recovered : {&own, &others[1]}) recovered->add_former_foundings(5);
+  EXPECT_TRUE(IsSecondLeader(own, others[1]));
 }
 
 }  // namespace

@@ -1,0 +1,29 @@
+#include "server/member/start/last_write.h"
+
+#include <vector>
+#include "server/store/apply/parse_command.h"
+
+namespace keel::server {
+namespace {
+
+constexpr int kSearchedEntriesMax = 1000;
+
+// Leases expire on any side that has a leader, whether or not a client uses it.
+bool MayBeWrite(const raft::Entry& entry) {
+  if (entry.type != raft::EntryType::kCommand) return false;
+  command::Command command;
+  return !ParseCommand(entry.payload.view(), &command) || (IsClientsWrite(command) && !command.has_lease_expire());
+}
+
+}  // namespace
+
+raft::Index FindLastWrite(const storage::RaftLog& log) {
+  raft::Index index = log.last_index();
+  for (int searched = 0; searched < kSearchedEntriesMax && index >= log.first_index(); ++searched, index = index - 1) {
+    const absl::StatusOr<std::vector<raft::Entry>> read = log.Read(index, index, 0);
+    if (!read.ok() || read->empty() || MayBeWrite(read->front())) break;
+  }
+  return index;
+}
+
+}  // namespace keel::server
