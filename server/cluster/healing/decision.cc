@@ -46,10 +46,10 @@ class StartRules {
     if (own_.state() == Standing::UNREADABLE) return Unreadable();
     if (own_.cluster_id() == 0) return Empty();
     for (const auto rule :
-         {&StartRules::Drill, &StartRules::Misnamed, &StartRules::Copy, &StartRules::Foreign, &StartRules::Rivalled,
-          &StartRules::Led, &StartRules::Forked, &StartRules::Removed, &StartRules::Superseded, &StartRules::Outdated,
-          &StartRules::Repair, &StartRules::LeftBehind, &StartRules::Borrowing, &StartRules::Consent,
-          &StartRules::Damaged}) {
+         {&StartRules::Drill, &StartRules::Misnamed, &StartRules::Copy, &StartRules::ForcedElsewhere,
+          &StartRules::Foreign, &StartRules::Rivalled, &StartRules::Led, &StartRules::Forked, &StartRules::Removed,
+          &StartRules::Superseded, &StartRules::Outdated, &StartRules::Repair, &StartRules::LeftBehind,
+          &StartRules::Borrowing, &StartRules::Consent, &StartRules::Damaged}) {
       if (std::optional<Decision> decision = (this->*rule)(); decision.has_value()) return *std::move(decision);
     }
     if (own_.is_set_back()) return RunOlderCopy();
@@ -229,6 +229,19 @@ class StartRules {
                     "(docs/outage.md), or give this member an empty directory"};
   }
 
+  // Drills are done so with etcd. If the flag were ignored, the copy would take the member's place, and change the
+  // original's data.
+  Verdict ForcedElsewhere() const {
+    if (!flags_.forces || flags_.drills || !own_.waits() || !HasAdmittedState(own_) || IsOnlyVoter(own_) ||
+        FindListed(own_, own_) == nullptr || IsListedWhereItRuns(own_, own_) || (IsForced() && IsOutage()))
+      return std::nullopt;
+    return Decision{kRefuse,
+                    absl::StrCat("--force-new-cluster is refused, because ",
+                                 IsOutage() ? "the last start had it too" : "a sound majority answers",
+                                 ", and this member has a new peer URL; serve a copy with --drill (docs/outage.md), or "
+                                 "remove the flag if the member has moved")};
+  }
+
   Verdict Foreign() const {
     const std::optional<std::string> why = WhyWaitForOtherCluster(now_, survey_);
     return why.has_value() ? Verdict(Decision{kWait, *why}) : std::nullopt;
@@ -274,8 +287,9 @@ class StartRules {
   Verdict Rivalled() const {
     const Standing* const rival = ElderRival(own_, survey_);
     if (rival == nullptr || !(IsAmongTheLiving() || rival->waits()) || !IsAlive(*rival)) return AwaitIdleSide();
+    const char* const sides = rival->waits() ? "this cluster has two majorities" : "two majorities serve this cluster";
     return AsYielded(
-        Decision{kWait, absl::StrCat("this cluster has two majorities, and that of ", rival->name(),
+        Decision{kWait, absl::StrCat(sides, ", and that of ", rival->name(),
                                      " has come first; this side stops, and keeps its data (docs/outage.md)")},
         *rival);
   }

@@ -15,6 +15,11 @@ std::set<std::string> ListedUrls(const joining::Standing& member) {
   return urls;
 }
 
+// Each of two recoveries from one founding was meant to replace the other side.
+bool IsOfReplacedFounding(const joining::Standing& own, const joining::Standing& process) {
+  return HasReplaced(own, process) || ShareFormerFounding(own, process);
+}
+
 }  // namespace
 
 void NoteKnownUrls(const joining::Standing& member, joining::Record* record) {
@@ -38,14 +43,13 @@ std::set<std::string> FormerUrls(const joining::Standing& own) {
 bool IsStraggler(const joining::Standing& own, const joining::Standing& process) {
   if (process.cluster_id() != own.cluster_id()) return false;
   return process.founding_id() == own.founding_id() ? !process.has_leader() && !own.has_leader()
-                                                    : HasGivenUp(own, process);
+                                                    : IsOfReplacedFounding(own, process);
 }
 
 bool IsSecondLeader(const joining::Standing& own, const joining::Standing& process) {
   // A wrong `member update` makes the leader's own URL a former one.
   if (absl::c_equal(process.peer_urls(), own.peer_urls())) return false;
-  const bool is_ours =
-      process.founding_id() == own.founding_id() || HasGivenUp(own, process) || ShareFormerFounding(own, process);
+  const bool is_ours = process.founding_id() == own.founding_id() || IsOfReplacedFounding(own, process);
   return process.cluster_id() == own.cluster_id() && is_ours && process.leads() &&
          absl::c_none_of(own.members(), [&process](const auto& listed) { return IsAt(listed, process); });
 }

@@ -15,9 +15,9 @@ void NoteKnownUrls(const joining::Standing& member, joining::Record* record);
 // Returns the URLs that `own` remembers, and no longer lists.
 std::set<std::string> FormerUrls(const joining::Standing& own);
 
-// Returns true if the process at a former URL still counts on the cluster of `own`, or `own` has been recovered
-// from its founding. Any other one is left in peace, because the address may have passed to another cluster, or the
-// data may have been made into one.
+// Returns true if the process at a former URL still counts on the cluster of `own`, if `own` has been recovered from
+// its founding, or if both have been recovered from one. Any other one is left in peace, because the address may have
+// passed to another cluster, or the data may have been made into one.
 bool IsStraggler(const joining::Standing& own, const joining::Standing& process);
 
 // Returns true if the process at a former URL leads a copy of the cluster that `own` leads, as when the members have

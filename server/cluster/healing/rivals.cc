@@ -160,7 +160,9 @@ const joining::Standing* ElderRival(const joining::Standing& own, const Survey& 
   if (absl::c_any_of(ours.all(), [](const auto* member) { return IsOlderVersion(*member) && !member->waits(); }))
     return nullptr;
   for (const joining::Standing& other : survey.answers) {
-    if (other.cluster_id() != own.cluster_id() || other.member_id() == own.member_id() ||
+    // A member and its copy are sides of their own only if each was recovered.
+    const bool are_siblings = other.founding_id() != own.founding_id() && ShareFormerFounding(own, other);
+    if (other.cluster_id() != own.cluster_id() || (other.member_id() == own.member_id() && !are_siblings) ||
         absl::c_linear_search(ours.all(), &other))
       continue;
     const Fellows theirs(other, survey);

@@ -455,14 +455,63 @@ class TwoSidesTest(OutageCase):
             self.says(member, "a recovery of this side has given the other one up")
         self.assertTrue(self.has(a, "other side"))
 
+    def forced_copy(self, member):
+        (clone,) = self.static(1)
+        shutil.copytree(member.name, clone.name)
+        clone.set("--force-new-cluster", "--initial-cluster-state=existing")
+        return clone
+
+    def test_a_forced_copy_does_not_take_the_place_of_its_stopped_original(self):
+        a, b, _ = self.launch(*self.static(3))
+        a.stop()
+        clone = self.forced_copy(a)
+        for _ in range(2):
+            self.refuses(clone, "serve a copy with --drill")
+        self.put(b)
+        self.assertTrue(self.has(*self.launch(a)))
+
+    def test_members_that_have_met_a_recovered_copy_are_told_to_bring_it_back(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b, c)
+        (clone,) = self.launch(self.forced_copy(c))
+        for member in a, b:
+            member.launch()
+            member.process.wait(120)
+        kill(clone)
+        for member in a, b, c:
+            member.launch()
+        self.advice("bring back the members that have gone on without these.*--recover=", a, b, c)
+
+    def test_a_member_that_was_recovered_twice_still_looks_for_the_first_given_up_ones(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b, c)
+        (clone,) = self.launch(self.forced_copy(c))
+        clone.set("--force-new-cluster=false")
+        kill(self.add(clone))
+        self.recover(clone)
+        self.serve_unseen(clone, a, b)
+        for member in a, b:
+            self.wait(lambda member=member: member.process.poll() is not None or "stops serving" in member.log())
+        self.assertTrue(self.has(clone, "recovered"))
+
+    def test_the_later_recovery_of_a_member_and_its_copy_stops(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b, c)
+        (clone,) = self.launch(self.forced_copy(c))
+        self.put(clone)
+        clone.pause()
+        c.launch()
+        self.recover(c)
+        clone.resume()
+        self.wait(lambda: "stops serving" in c.log())
+        self.assertTrue(self.has(clone))
+
     def test_a_forced_copy_does_not_stop_the_cluster_in_which_its_original_starts(self):
         members = self.launch(*self.static(3))
-        (clone,) = self.static(1)
         members[0].stop()
-        shutil.copytree(members[0].name, clone.name)
+        clone = self.forced_copy(members[0])
         self.put(self.launch(*members[:1])[0])
         kill(*members)
-        clone.set("--force-new-cluster", "--initial-cluster-state=existing")
         self.put(self.launch(clone)[0], "rehearsal")
         members[0].launch()
         self.says(members[0], "no leader yet")
