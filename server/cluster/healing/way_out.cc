@@ -44,7 +44,11 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
   // Copies of the members that hold more may answer under the same names.
   if (const uint64_t seen = WitnessedIndex(fellows); absent.empty() && seen != 0)
     remedies.push_back(absl::StrCat("bring back the members that were seen with entry ", seen));
-  if (remedies.empty() && fellows.Newest(&joining::Standing::is_superseded) != nullptr)
+  // A member that has learnt it from its archive gets advice on that archive instead.
+  const auto was_told = [](const joining::Standing& each) {
+    return each.is_superseded() && each.superseded_start() == 0;
+  };
+  if (remedies.empty() && fellows.Newest(was_told) != nullptr)
     remedies.emplace_back("bring back the members that have gone on without these");
   if (!survey.barred.empty())
     remedies.push_back("mend the TLS settings, which fail with " + absl::StrJoin(survey.barred, ", "));
