@@ -388,7 +388,7 @@ class ServerImpl final : public Server {
                                .hidden = member_.hidden},
                               store, clock);
     leases_ = LeaseKeeper::Create({.election_timeout = ElectionTimeout()}, raft::MemberId{member_id}, clock, store);
-    ancestry_.emplace(&data_);
+    ancestry_.emplace(config_, &data_);
     StopLater(ancestry_);
     applier_ = Applier::Create({.incoming_dir = data_.data_dir->incoming_dir(),
                                 .quota_bytes = config_.quota_backend_bytes,

@@ -122,12 +122,17 @@ def after_mounting(what):
     return [*UNSHARE, "sh", "-c", f'mount {what} && exec "$0" "$@"']
 
 
-def remove_note(data_dir):
-    """Removes what the host has noted about the runs on this directory (docs/damage.md, "Volumes")."""
+def notes_of(data_dir):
+    """Yields what the host has noted about the runs on this directory (docs/damage.md, "Volumes")."""
     for note in pathlib.Path(os.environ.get("CACHE_DIRECTORY", f"/var/tmp/keel-{os.geteuid()}")).glob("*.volume"):
         with contextlib.suppress(FileNotFoundError):  # The members of other tests remove old notes.
             if f'"{os.path.abspath(data_dir)}/"' in read(note):
-                os.remove(note)
+                yield note
+
+
+def remove_note(data_dir):
+    for note in notes_of(data_dir):
+        note.unlink(missing_ok=True)
 
 
 def on_terminal(server, *words):

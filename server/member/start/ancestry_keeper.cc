@@ -101,7 +101,9 @@ absl::Duration AncestryKeeper::KeepAncestry() {
   const bool is_news = written_ != raft::EntryId{raft::Term(newest.term()), raft::Index(newest.last_index())};
   if (is_news) {
     is_idle_ = false;
-    if (!Write(newest).ok()) return kAppliedSyncPause;
+    const absl::Status written = Write(newest);
+    tip_.Write(newest);
+    if (!written.ok()) return kAppliedSyncPause;
   }
   if (!is_news && written_ == durable_) return Job::kUntilWoken;
   const absl::Time now = Clock::Real().Now();

@@ -9,18 +9,22 @@
 #include "base/job.h"
 #include "server/member/bootstrap.h"
 #include "server/member/start/hash_file.h"
+#include "server/member/start/note_tip.h"
 
 namespace keel::server {
 
 // Returns what the directory's last run has left in APPLIED. That is empty if the file is missing or damaged.
 absl::StatusOr<joining::Ancestry> ReadAppliedFile(const std::string& data_dir, const storage::MemberIdentity& identity);
 
-// Stores a running member's ancestry and its running hash (hash_file.h) in the background, and repeats a write that
-// fails. Thread-safe.
+// Stores a running member's ancestry, its running hash (hash_file.h) and its note's tip (note_tip.h) in the background,
+// and repeats a write that fails. Thread-safe.
 class AncestryKeeper {
  public:
   // `data` outlives it.
-  explicit AncestryKeeper(const Bootstrapped* data) : data_(*data) { job_.Start(Job::kUntilWoken); }
+  AncestryKeeper(const Config& config, const Bootstrapped* data)
+      : data_(*data), tip_(config, data->join_file->record().started_at()) {
+    job_.Start(Job::kUntilWoken);
+  }
 
   // As in LiveAncestry. It does not block.
   absl::Status NoteCommitted(raft::Index first, raft::EntryId last, std::span<const raft::Entry> entries);
@@ -35,6 +39,7 @@ class AncestryKeeper {
   absl::Status MakeDurable();
 
   const Bootstrapped& data_;
+  const NoteTipWriter tip_;
   std::atomic<bool> is_idle_{true};  // A commit must wake the job.
 
   // Only the job uses these.

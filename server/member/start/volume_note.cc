@@ -16,6 +16,7 @@
 #include "server/member/bootstrap.h"
 #include "server/member/member_ports.h"
 #include "server/member/start/cache_folder.h"
+#include "server/member/start/note_tip.h"
 #include "server/member/start/other_paths.h"
 #include "server/member/start/spare_note.h"
 
@@ -38,6 +39,7 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   for (const VolumePlace& place : note.places) text << place << "\n";
   for (const auto& [name, directory_id] : note.members) text << std::quoted(name) << " " << directory_id << "\n";
   absl::Status written = WriteCacheFile(NoteNameOf(config), text.str());
+  if (written.ok()) MakeNoteTip(config);
   WriteSpareNote(config, text.str()).IgnoreError();  // Only a second accident would need it.
   return written;
 }
@@ -70,6 +72,11 @@ std::optional<VolumeNote> ReadNoteOrSpare(const Config& config) {
 std::optional<VolumeNote> UnlessOfTmpfs(std::optional<VolumeNote> note) {
   if (note.has_value() && note->places[0].is_tmpfs && !IsTmpfsCovered(note->places[0], note->real_dir))
     return std::nullopt;
+  return note;
+}
+
+std::optional<VolumeNote> WithTip(std::optional<VolumeNote> note) {
+  if (note.has_value()) AddNoteTip(&*note);
   return note;
 }
 
@@ -158,10 +165,12 @@ WrongVolume ChoiceOfCluster(const Config& config, const VolumeNote& note) {
 }  // namespace
 
 std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
-  return UnlessOfTmpfs(ParseVolumeNote(path, ReadSmallFile(path).value_or("")));
+  return WithTip(UnlessOfTmpfs(ParseVolumeNote(path, ReadSmallFile(path).value_or(""))));
 }
 
-std::optional<VolumeNote> ReadVolumeNote(const Config& config) { return UnlessOfTmpfs(ReadNoteOrSpare(config)); }
+std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
+  return WithTip(UnlessOfTmpfs(ReadNoteOrSpare(config)));
+}
 
 std::vector<VolumeNote> ReadAllVolumeNotes() {
   std::vector<VolumeNote> notes;

@@ -4,7 +4,8 @@
 // is not mounted would look like a first start or a lost log, and an old copy on another one like the member's data.
 //
 // The note is a text file in the CacheFolder(). Its first line has the numbers and the four texts of a VolumeNote,
-// the next three have a VolumePlace each, and the others a member. It may have a copy (spare_note.h).
+// the next three have a VolumePlace each, and the others a member. It may have a copy (spare_note.h) and a tip
+// (note_tip.h).
 
 #include <array>
 #include <map>
@@ -30,7 +31,7 @@ struct VolumeNote {
   uint64_t directory_id = 0;
   uint64_t starts = 0;
   uint64_t founding_id = 0;
-  uint64_t applied_index = 0;  // After a crash it is a few seconds old.
+  uint64_t applied_index = 0;  // After a power cut it may be a few seconds old.
   uint64_t applied_term = 0;
   uint64_t applied_leader = 0;        // The process that has led that term, or zero.
   bool was_forced = false;            // The start had --force-new-cluster.

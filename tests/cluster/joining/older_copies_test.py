@@ -8,7 +8,7 @@ import pathlib
 import re
 import shutil
 
-from harness import KEELCTL, Server, b64, eventually, must, remove_note, write
+from harness import KEELCTL, Server, b64, eventually, must, notes_of, remove_note, write
 from members import listed, lose
 from outage_test import (
     QUICK,
@@ -62,6 +62,23 @@ class OlderCopiesTest(OutageCase):
         self.launch(holder)
         self.assertEqual((self.has(holder), self.has(holder, "other side")), (False, True))
         self.assertIn(f"{holder.name}/state/damaged-1", set_aside())
+
+    def test_a_copy_from_just_before_a_crash_makes_no_majority_with_a_lagging_member(self):
+        a, b, c = self.launch(*self.static(3))
+        b.stop()
+        self.put(a, "early")
+        copy(a)
+        self.put(a)
+        applied = int(a.call("maintenance/status")["raftAppliedIndex"])
+        (note,) = notes_of(a.name)
+        self.wait(lambda: int.from_bytes(note.with_suffix(".tip").read_bytes()[8:16], "little") >= applied)
+        kill(a, c)
+        put_back(a)
+        for member in a, b:
+            member.launch()
+        self.says(a, "is an older copy")
+        c.launch()
+        self.assertTrue(self.has(b))
 
     def test_a_copy_that_is_unpacked_over_a_directory_leaves_the_later_state_readable(self):
         must("openssl", "rand", "-out", "key", "32")
