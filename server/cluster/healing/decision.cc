@@ -430,7 +430,21 @@ class StartRules {
     return IsReplaced() ? AsSuperseded(YieldToOtherFounding()) : YieldToOtherFounding();
   }
   Verdict YieldToOtherFounding() const {
+    const Standing* const source = FindAnswer(
+        [this](const Standing& other) { return other.has_leader() && IsRecoveredCopy(own_, Fellows(other, survey_)); });
+    if (source != nullptr) {
+      return AsYielded(
+          {flags_.joins ? kWait : kRefuse,
+           absl::StrCat("this member was recovered from a copy, and its original serves in the cluster at ",
+                        absl::StrJoin(source->peer_urls(), ","), kChooseSide,
+                        "stop this member if it was a drill, or stop that cluster, move its directories "
+                        "away, and ask again")},
+          *source);
+    }
     if (!flags_.joins) {
+      // After an exit the member would not see the original return.
+      if (const std::optional<joining::MovedHeir> heir = FindMovedHeir(own_, survey_); heir.has_value())
+        return Decision{kWait, MovedHeirText(*heir, own_) + "; otherwise stop this member, and disable it"};
       const Standing* const fork = FindAnswer([this](const Standing& other) {
         return !other.caller_is_forked().empty() && !HasFoundedAgain(other, own_) && Competes(other);
       });
@@ -455,7 +469,11 @@ class StartRules {
                                             : "the cluster has gone on without this member";
     const std::string token = LossToken(absl::StrCat(heir->founding_id()));
     if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);
-    return AwaitChoice(absl::StrCat(why, ", and may lack writes that ", own_.name(), " holds"), token, *heir);
+    Decision choice =
+        AwaitChoice(absl::StrCat(why, ", and may lack writes that ", own_.name(), " holds"), token, *heir);
+    if (const std::optional<joining::MovedHeir> moved = FindMovedHeir(own_, survey_); moved.has_value())
+      absl::StrAppend(&choice.reason, ". ", MovedHeirText(*moved, own_));
+    return choice;
   }
   bool ClaimsFoundingOf(const Standing& rival) const {
     return FindAnswer([&](const Standing& other) {
@@ -579,7 +597,10 @@ class StartRules {
     }
     // The members of a side stop one after the other, so its last leader must not call the first ones back.
     const bool is_led = Leader() != nullptr && (!own_.has_yielded() || fellows_.CanElect(&Standing::has_leader));
-    if (!(own_.is_set_back() || own_.is_superseded()) || is_led || fellows_.NextSetBack() == &own_) return std::nullopt;
+    const bool was_copied =
+        own_.has_moved_heir() && own_.superseded_start() == 0 && FindOriginal(own_.moved_heir(), fellows_) != nullptr;
+    if (!(own_.is_set_back() || (own_.is_superseded() && !was_copied)) || is_led || fellows_.NextSetBack() == &own_)
+      return std::nullopt;
     if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;
     if (own_.has_yielded() && FindAnswer(&Standing::leads) != nullptr) {
       return Decision{kWait, TroubleOf(own_) +
@@ -677,6 +698,22 @@ void RememberRecovery(const Situation& now, joining::Record* record) {
   former.Add(now.own.founding_id());
 }
 
+// Only a moved heir may yet turn out to be a copy, so it is remembered in the place of the marks that last.
+void RememberWinner(const Standing& own, const Survey& survey, const Decision& decision, joining::Record* record) {
+  if (decision.is_superseded || decision.yields) {
+    if (std::optional<joining::MovedHeir> heir = FindMovedHeir(own, survey); heir.has_value()) {
+      *record->mutable_moved_heir() = *std::move(heir);
+      return;
+    }
+  }
+  if (decision.is_superseded) record->set_is_superseded(true);
+  if (decision.witness.has_value()) {
+    record->set_witness(decision.witness->name);
+    record->set_witnessed_index(std::max(record->witnessed_index(), decision.witness->index));
+  }
+  if (decision.yields) record->set_has_yielded(true);
+}
+
 void RememberStart(const Situation& now, const Decision& decision, joining::Record* record) {
   record->set_was_forced(now.flags.forces);
   record->set_is_drill(now.flags.drills);
@@ -686,6 +723,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_may_have_successor();
   record->clear_refused_term();
   record->clear_is_superseded();
+  record->clear_moved_heir();
   record->clear_is_outdated();
   record->clear_is_copy();
   record->clear_witness();
@@ -721,12 +759,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   const bool has_token = !own.recovery_token().empty() && own.recovery_token() == situation.flags.recover;
   // A token that has been overruled must not fire later, when the member that spoke against it is away.
   if (has_token && decision.step == kRun && (own.waits() || situation.waited >= kPatienceTimeouts)) EndOutage(record);
-  if (decision.is_superseded) record->set_is_superseded(true);
-  if (decision.witness.has_value()) {
-    record->set_witness(decision.witness->name);
-    record->set_witnessed_index(std::max(record->witnessed_index(), decision.witness->index));
-  }
-  if (decision.yields) record->set_has_yielded(true);
+  RememberWinner(own, survey, decision, record);
   RememberOtherCluster(situation, survey, record);
   // The start that follows must find the same peers, which the member may know only as callers.
   if (!own.waits() && decision.step != kRun) RememberPeers(survey, record);
@@ -734,7 +767,7 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (situation.flags.forces && decision.step == kRefuse && HasState(own)) record->set_was_forced(true);
   if (decision.step == kMarkCopy) record->set_is_copy(true);
   if (decision.step == kLeave) {
-    if (record->is_superseded() || own.is_outdated()) record->set_may_have_successor(true);
+    if (record->is_superseded() || record->has_moved_heir() || own.is_outdated()) record->set_may_have_successor(true);
     record->set_leaves(true);
     if (HasAdmittedState(own)) *record->mutable_former_data() = EndOfData(own);
     record->clear_former_peer_urls();

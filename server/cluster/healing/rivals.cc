@@ -65,17 +65,20 @@ bool HasHadResumedLeader(const joining::Standing& member, const joining::Standin
   return FirstElectionAfter(member.ancestry(), began) > FirstElectionAfter(other.ancestry(), began);
 }
 
-// Returns true if `member` was recovered from a copy of a directory whose original answers in `side`, at its listed
-// address and with all that the copy had. That is how drills are done with etcd, and it has given no member up.
-bool IsRecoveredCopy(const joining::Standing& member, const Fellows& side) {
-  if (!IsOnlyVoter(member) || !member.has_recovery()) return false;
-  joining::Ancestry copied = member.ancestry();
-  CutAncestry(member.recovery().last_index(), &copied);
-  return side.Newest([&](const joining::Standing& original) {
-    return original.member_id() == member.member_id() && HasReplaced(member, original) &&
-           IsListedWhereItRuns(original, original) && original.last_index() >= member.recovery().last_index() &&
-           !MayHaveForked(copied, original.ancestry());
-  }) != nullptr;
+joining::MovedHeir AsHeir(const joining::Standing& member) {
+  joining::MovedHeir heir;
+  heir.set_member_id(member.member_id());
+  *heir.mutable_peer_urls() = member.peer_urls();
+  *heir.mutable_recovery() = member.recovery();
+  return heir;
+}
+
+// Returns true if `member` is alone, and was recovered from the log of `other`.
+bool IsSingleHeirOf(const joining::Standing& member, const joining::Standing& other) {
+  if (!IsOnlyVoter(member) || !HasGivenUp(member, other) || !HasReplaced(member, other)) return false;
+  joining::Ancestry kept = member.ancestry();
+  CutAncestry(member.recovery().last_index(), &kept);
+  return !MayHaveForked(kept, other.ancestry());
 }
 
 }  // namespace
@@ -127,6 +130,33 @@ bool Compete(const joining::Standing& one, const joining::Standing& other) {
   };
   const bool is_unknown = !HasState(one) || one.founding_id() == 0 || other.founding_id() == 0;
   return is_unknown || one.founding_id() == other.founding_id() || counts_on(one, other) || counts_on(other, one);
+}
+
+std::optional<joining::MovedHeir> FindMovedHeir(const joining::Standing& own, const Survey& survey) {
+  const Fellows fellows(own, survey);
+  std::optional<joining::MovedHeir> heir;
+  for (const joining::Standing& other : survey.answers) {
+    if (other.cluster_id() != own.cluster_id()) continue;
+    const bool has_moved = FindListed(own, other) != nullptr && !IsListedWhereItRuns(own, other);
+    if (has_moved && IsSingleHeirOf(other, own) && !HasSideYielded(other, survey)) {
+      heir = AsHeir(other);
+    } else if (other.caller_is_removed() || (other.has_leader() && !absl::c_linear_search(fellows.all(), &other))) {
+      return std::nullopt;
+    }
+  }
+  return heir;
+}
+
+const joining::Standing* FindOriginal(const joining::MovedHeir& heir, const Fellows& side) {
+  return side.Newest([&heir](const joining::Standing& each) {
+    return each.member_id() == heir.member_id() && each.founding_id() == heir.recovery().founding_id() &&
+           IsListedWhereItRuns(each, each) && each.last_index() >= heir.recovery().last_index();
+  });
+}
+
+bool IsRecoveredCopy(const joining::Standing& member, const Fellows& side) {
+  const joining::Standing* const original = FindOriginal(AsHeir(member), side);
+  return original != nullptr && IsSingleHeirOf(member, *original);
 }
 
 bool IsIdleBehind(const Fellows& side, const Fellows& other) {

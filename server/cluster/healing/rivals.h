@@ -4,6 +4,7 @@
 // start on older copies. When they meet, the side that has begun to serve later stops, as it would not have started had
 // it seen the other one. This does no I/O.
 
+#include <optional>
 #include "server/cluster/healing/standing.h"
 
 namespace keel::server {
@@ -32,6 +33,15 @@ bool HasFalseTenure(const joining::Standing& member, const joining::Standing& ot
 // Returns false if `other` is of a cluster that only has the same id, because old flags have been used again at retired
 // addresses.
 bool Compete(const joining::Standing& one, const joining::Standing& other);
+
+// Returns the moved heir of the founding of `own`, unless another answer could stop that member too.
+std::optional<joining::MovedHeir> FindMovedHeir(const joining::Standing& own, const Survey& survey);
+
+// Returns the heir's member if that is still in the old founding, at its listed address and with all that the heir had.
+// The heir is then a copy, as in a drill with etcd, and has given no member up. Otherwise returns null.
+const joining::Standing* FindOriginal(const joining::MovedHeir& heir, const Fellows& side);
+// Returns true if `member` is such a copy, and its original is in `side`.
+bool IsRecoveredCopy(const joining::Standing& member, const Fellows& side);
 
 // Returns true if `side` runs, has begun to serve without entries that `other` had committed by then, and has had
 // neither a client's write nor an operator's consent since. It must also count on a member of `other`, because copies

@@ -87,6 +87,9 @@ bool HidesLog(const joining::Standing& member);
 // Names the parts that are not sound, as in "the log of n2 is missing". It names no files, so anybody may see it.
 std::string TroubleOf(const joining::Standing& member);
 
+// Tells the operator of `member` what the heir is, and what to do if it is a copy.
+std::string MovedHeirText(const joining::MovedHeir& heir, const joining::Standing& member);
+
 // Returns true if the member's side has stopped for another one. Its recovery then replaces no founding.
 bool HasSideYielded(const joining::Standing& member, const Survey& survey);
 

@@ -199,7 +199,8 @@ class FormerMembersTest(OutageCase):
         self.put(*self.launch(recovered))
         for member in b, c:
             member.launch()
-        self.wait(lambda: has_stopped(b) and has_stopped(c))
+        for member in b, c:
+            self.says(member, f"was recovered at {recovered.peer_url}")
         self.assertTrue(self.has(recovered))
 
     def test_a_moved_member_finds_its_cluster_through_a_peer_at_another_members_address(self):

@@ -470,17 +470,53 @@ class TwoSidesTest(OutageCase):
         self.put(b)
         self.assertTrue(self.has(*self.launch(a)))
 
-    def test_members_that_have_met_a_recovered_copy_are_told_to_bring_it_back(self):
+    def test_members_that_have_met_a_recovered_copy_go_on_once_its_original_answers(self):
+        for kind, is_copy_off in ("static", False), ("static", True), ("joining", False), ("joining", True):
+            a, b, c = self.launch(*(self.static(3) if kind == "static" else self.members(3, *QUICK)))
+            c.stop()
+            if kind == "static":
+                clone = self.forced_copy(c)
+            else:
+                (clone,) = self.members(1, *QUICK, f"--name={c.settings['name']}", f"--join={c.settings['join']}")
+                shutil.copytree(c.name, clone.name)
+            self.put(a)
+            self.assertTrue(self.has(b))
+            kill(a, b)
+            clone.launch()
+            if kind == "joining":
+                self.recover(clone)
+            self.ready(clone)
+            self.put(clone, "rehearsal")
+            for member in a, b:
+                member.launch()
+                self.says(member, "if that was a drill on a copy")
+            if is_copy_off:
+                kill(clone, a, b)
+                for member in a, b:
+                    member.launch()
+                self.advice(f"was recovered at {clone.peer_url}.*start the original(?s:.*)--recover=", a, b)
+            c.launch()
+            self.assertTrue(all(map(self.has, (a, b, c))))
+            if not is_copy_off:
+                self.wait(lambda clone=clone: "was recovered from a copy" in clone.log())
+            kill(a, b, c, clone)
+        self.assertEqual(set_aside(), [])
+
+    def test_members_that_have_met_a_grown_recovery_wait_beside_its_original(self):
         a, b, c = self.launch(*self.static(3))
         kill(a, b, c)
         (clone,) = self.launch(self.forced_copy(c))
         for member in a, b:
             member.launch()
-            member.process.wait(120)
-        kill(clone)
+            self.says(member, "if that was a drill on a copy")
+        added = self.add(clone)
+        for member in a, b:
+            # It exits if the recovered member answers first, and waits if the added one does.
+            self.wait(lambda each=member: each.process.poll() is not None or "another founding of this" in each.log())
+        kill(clone, added, a, b)
         for member in a, b, c:
             member.launch()
-        self.advice("bring back the members that have gone on without these.*--recover=", a, b, c)
+        self.advice(f"bring back (the members that|{added.name} with).*--recover=", a, b, c)
 
     def test_a_member_that_was_recovered_twice_still_looks_for_the_first_given_up_ones(self):
         a, b, c = self.launch(*self.static(3))
