@@ -431,11 +431,11 @@ class StartRules {
   }
   Verdict YieldToOtherFounding() const {
     const Standing* const source = FindAnswer(
-        [this](const Standing& other) { return other.has_leader() && IsRecoveredCopy(own_, Fellows(other, survey_)); });
+        [this](const Standing& other) { return other.has_leader() && HasVoidRecovery(own_, Fellows(other, survey_)); });
     if (source != nullptr) {
       return AsYielded(
           {flags_.joins ? kWait : kRefuse,
-           absl::StrCat("this member was recovered from a copy, and its original serves in the cluster at ",
+           absl::StrCat("this member was recovered from a copy or a retired directory, and its cluster serves at ",
                         absl::StrJoin(source->peer_urls(), ","), kChooseSide,
                         "stop this member if it was a drill, or stop that cluster, move its directories "
                         "away, and ask again")},
@@ -443,8 +443,11 @@ class StartRules {
     }
     if (!flags_.joins) {
       // After an exit the member would not see the original return.
-      if (const std::optional<joining::MovedHeir> heir = FindMovedHeir(own_, survey_); heir.has_value())
-        return Decision{kWait, MovedHeirText(*heir, own_) + "; otherwise stop this member, and disable it"};
+      if (const std::optional<joining::DoubtfulHeir> heir = FindDoubtfulHeir(own_, survey_); heir.has_value())
+        return Decision{
+            kWait, absl::StrCat(DoubtfulHeirText(*heir, own_),
+                                "; to keep the recovered member instead, disable this one, whose log reaches entry ",
+                                own_.last_index())};
       const Standing* const fork = FindAnswer([this](const Standing& other) {
         return !other.caller_is_forked().empty() && !HasFoundedAgain(other, own_) && Competes(other);
       });
@@ -471,8 +474,8 @@ class StartRules {
     if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);
     Decision choice =
         AwaitChoice(absl::StrCat(why, ", and may lack writes that ", own_.name(), " holds"), token, *heir);
-    if (const std::optional<joining::MovedHeir> moved = FindMovedHeir(own_, survey_); moved.has_value())
-      absl::StrAppend(&choice.reason, ". ", MovedHeirText(*moved, own_));
+    if (const std::optional<joining::DoubtfulHeir> moved = FindDoubtfulHeir(own_, survey_); moved.has_value())
+      absl::StrAppend(&choice.reason, ". ", DoubtfulHeirText(*moved, own_));
     return choice;
   }
   bool ClaimsFoundingOf(const Standing& rival) const {
@@ -597,9 +600,9 @@ class StartRules {
     }
     // The members of a side stop one after the other, so its last leader must not call the first ones back.
     const bool is_led = Leader() != nullptr && (!own_.has_yielded() || fellows_.CanElect(&Standing::has_leader));
-    const bool was_copied =
-        own_.has_moved_heir() && own_.superseded_start() == 0 && FindOriginal(own_.moved_heir(), fellows_) != nullptr;
-    if (!(own_.is_set_back() || (own_.is_superseded() && !was_copied)) || is_led || fellows_.NextSetBack() == &own_)
+    const bool is_cleared =
+        own_.has_doubtful_heir() && own_.superseded_start() == 0 && IsVoid(own_.doubtful_heir(), fellows_);
+    if (!(own_.is_set_back() || (own_.is_superseded() && !is_cleared)) || is_led || fellows_.NextSetBack() == &own_)
       return std::nullopt;
     if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;
     if (own_.has_yielded() && FindAnswer(&Standing::leads) != nullptr) {
@@ -698,11 +701,12 @@ void RememberRecovery(const Situation& now, joining::Record* record) {
   former.Add(now.own.founding_id());
 }
 
-// Only a moved heir may yet turn out to be a copy, so it is remembered in the place of the marks that last.
+// Only a doubtful heir may yet turn out to have a void recovery, so it is remembered in the place of the marks that
+// last.
 void RememberWinner(const Standing& own, const Survey& survey, const Decision& decision, joining::Record* record) {
   if (decision.is_superseded || decision.yields) {
-    if (std::optional<joining::MovedHeir> heir = FindMovedHeir(own, survey); heir.has_value()) {
-      *record->mutable_moved_heir() = *std::move(heir);
+    if (std::optional<joining::DoubtfulHeir> heir = FindDoubtfulHeir(own, survey); heir.has_value()) {
+      *record->mutable_doubtful_heir() = *std::move(heir);
       return;
     }
   }
@@ -723,7 +727,7 @@ void RememberStart(const Situation& now, const Decision& decision, joining::Reco
   record->clear_may_have_successor();
   record->clear_refused_term();
   record->clear_is_superseded();
-  record->clear_moved_heir();
+  record->clear_doubtful_heir();
   record->clear_is_outdated();
   record->clear_is_copy();
   record->clear_witness();
@@ -767,7 +771,8 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
   if (situation.flags.forces && decision.step == kRefuse && HasState(own)) record->set_was_forced(true);
   if (decision.step == kMarkCopy) record->set_is_copy(true);
   if (decision.step == kLeave) {
-    if (record->is_superseded() || record->has_moved_heir() || own.is_outdated()) record->set_may_have_successor(true);
+    if (record->is_superseded() || record->has_doubtful_heir() || own.is_outdated())
+      record->set_may_have_successor(true);
     record->set_leaves(true);
     if (HasAdmittedState(own)) *record->mutable_former_data() = EndOfData(own);
     record->clear_former_peer_urls();

@@ -65,8 +65,20 @@ bool HasHadResumedLeader(const joining::Standing& member, const joining::Standin
   return FirstElectionAfter(member.ancestry(), began) > FirstElectionAfter(other.ancestry(), began);
 }
 
-joining::MovedHeir AsHeir(const joining::Standing& member) {
-  joining::MovedHeir heir;
+// An ancestry begins after the first state, so its first entry stands for all that is in that state.
+uint64_t WithinAncestry(uint64_t index, const joining::Standing& member) {
+  return member.ancestry().terms().empty() ? index : std::max(index, member.ancestry().terms(0).first_index());
+}
+
+// Returns true if `added` has joined after the last change of members that `older` has, and lists it where it runs.
+bool HasGrownFrom(const joining::Standing& added, const joining::Standing& older) {
+  return added.founding_id() == older.founding_id() && added.membership_index() > older.membership_index() &&
+         FindListed(older, added) == nullptr && IsListedWhereItRuns(added, older) &&
+         AgreeUpTo(WithinAncestry(older.membership_index(), older), older.ancestry(), added.ancestry());
+}
+
+joining::DoubtfulHeir AsHeir(const joining::Standing& member) {
+  joining::DoubtfulHeir heir;
   heir.set_member_id(member.member_id());
   *heir.mutable_peer_urls() = member.peer_urls();
   *heir.mutable_recovery() = member.recovery();
@@ -132,13 +144,13 @@ bool Compete(const joining::Standing& one, const joining::Standing& other) {
   return is_unknown || one.founding_id() == other.founding_id() || counts_on(one, other) || counts_on(other, one);
 }
 
-std::optional<joining::MovedHeir> FindMovedHeir(const joining::Standing& own, const Survey& survey) {
+std::optional<joining::DoubtfulHeir> FindDoubtfulHeir(const joining::Standing& own, const Survey& survey) {
   const Fellows fellows(own, survey);
-  std::optional<joining::MovedHeir> heir;
+  std::optional<joining::DoubtfulHeir> heir;
   for (const joining::Standing& other : survey.answers) {
     if (other.cluster_id() != own.cluster_id()) continue;
     const bool has_moved = FindListed(own, other) != nullptr && !IsListedWhereItRuns(own, other);
-    if (has_moved && IsSingleHeirOf(other, own) && !HasSideYielded(other, survey)) {
+    if ((has_moved || HasRemoved(own, AsHeir(other))) && IsSingleHeirOf(other, own) && !HasSideYielded(other, survey)) {
       heir = AsHeir(other);
     } else if (other.caller_is_removed() || (other.has_leader() && !absl::c_linear_search(fellows.all(), &other))) {
       return std::nullopt;
@@ -147,16 +159,22 @@ std::optional<joining::MovedHeir> FindMovedHeir(const joining::Standing& own, co
   return heir;
 }
 
-const joining::Standing* FindOriginal(const joining::MovedHeir& heir, const Fellows& side) {
-  return side.Newest([&heir](const joining::Standing& each) {
+bool IsVoid(const joining::DoubtfulHeir& heir, const Fellows& side) {
+  const auto is_original = [&heir](const joining::Standing& each) {
     return each.member_id() == heir.member_id() && each.founding_id() == heir.recovery().founding_id() &&
            IsListedWhereItRuns(each, each) && each.last_index() >= heir.recovery().last_index();
-  });
+  };
+  const auto could_vote = [](joining::Standing each) {
+    if (each.has_doubtful_heir() && each.superseded_start() == 0) each.clear_is_superseded();
+    return CanVote(each);
+  };
+  const auto has_removed = [&heir](const joining::Standing& each) { return HasRemoved(each, heir); };
+  return side.Newest(is_original) != nullptr || (side.Newest(has_removed) != nullptr && side.CanElect(could_vote));
 }
 
-bool IsRecoveredCopy(const joining::Standing& member, const Fellows& side) {
-  const joining::Standing* const original = FindOriginal(AsHeir(member), side);
-  return original != nullptr && IsSingleHeirOf(member, *original);
+bool HasVoidRecovery(const joining::Standing& member, const Fellows& side) {
+  return side.Newest([&member](const auto& each) { return IsSingleHeirOf(member, each); }) != nullptr &&
+         IsVoid(AsHeir(member), side);
 }
 
 bool IsIdleBehind(const Fellows& side, const Fellows& other) {
@@ -174,14 +192,15 @@ bool IsIdleBehind(const Fellows& side, const Fellows& other) {
     const auto agrees = [&](uint64_t index) { return AgreeUpTo(index, each->ancestry(), holder->ancestry()); };
     const bool has_consent = each->rollback_index() != 0 && !each->rollback_is_unasked();
     if (each->waits()) return true;
-    if (each->written_index() == 0 || each->ancestry().terms().empty()) return false;
-    // An ancestry begins after the first state, which has all the writes if no client has made one since.
-    const uint64_t written = std::max(each->written_index(), each->ancestry().terms(0).first_index());
+    if (each->written_index() == 0) return false;
+    const uint64_t written = WithinAncestry(each->written_index(), *each);
     return written < earlier_index && agrees(written) && !agrees(earlier_index) &&
            (!has_consent || agrees(each->rollback_index()));
   };
-  return absl::c_all_of(side.all(), is_idle_behind) &&
-         absl::c_any_of(other.all(), [&member](const auto* each) { return Claims(member, *each); });
+  const auto is_linked = [&member](const joining::Standing* each) {
+    return Claims(member, *each) || HasGrownFrom(*each, member);
+  };
+  return absl::c_all_of(side.all(), is_idle_behind) && absl::c_any_of(other.all(), is_linked);
 }
 
 const joining::Standing* ElderRival(const joining::Standing& own, const Survey& survey) {
@@ -202,8 +221,8 @@ const joining::Standing* ElderRival(const joining::Standing& own, const Survey& 
     if (!ClaimsMemberOf(own, theirs) && !ClaimsMemberOf(other, ours) && !HasRecoveredFrom(own, other) &&
         !HasRecoveredFrom(other, own))
       continue;
-    if (HasFalseTenure(other, own) || IsRecoveredCopy(other, ours)) continue;
-    if (HasFalseTenure(own, other) || IsRecoveredCopy(own, theirs)) return &other;
+    if (HasFalseTenure(other, own) || HasVoidRecovery(other, ours)) continue;
+    if (HasFalseTenure(own, other) || HasVoidRecovery(own, theirs)) return &other;
     // Both sides compare the same numbers, so wrong clocks can change which side yields, but cannot make both yield.
     if (ServesSince(theirs, own) < ServesSince(ours, other)) return &other;
   }
@@ -220,7 +239,7 @@ bool MayTellOfCallers(const joining::Standing& own, const joining::Request& requ
 Survey WithoutClones(const joining::Standing& own, const Survey& survey) {
   Survey kept = survey;
   const Fellows fellows(own, survey);
-  std::erase_if(kept.answers, [&fellows](const joining::Standing& other) { return IsRecoveredCopy(other, fellows); });
+  std::erase_if(kept.answers, [&fellows](const joining::Standing& other) { return HasVoidRecovery(other, fellows); });
   if (!own.waits() || own.has_yielded() || ElderRival(own, survey) != nullptr) return kept;
   for (const joining::Standing* const leader : fellows.all()) {
     if (!leader->leads() || !leader->outgoing_voters().empty() || !IsListedWhereItRuns(*leader, own)) continue;

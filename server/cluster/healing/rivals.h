@@ -34,19 +34,19 @@ bool HasFalseTenure(const joining::Standing& member, const joining::Standing& ot
 // addresses.
 bool Compete(const joining::Standing& one, const joining::Standing& other);
 
-// Returns the moved heir of the founding of `own`, unless another answer could stop that member too.
-std::optional<joining::MovedHeir> FindMovedHeir(const joining::Standing& own, const Survey& survey);
+// Returns the doubtful heir of the founding of `own`, unless another answer could stop that member too.
+std::optional<joining::DoubtfulHeir> FindDoubtfulHeir(const joining::Standing& own, const Survey& survey);
 
-// Returns the heir's member if that is still in the old founding, at its listed address and with all that the heir had.
-// The heir is then a copy, as in a drill with etcd, and has given no member up. Otherwise returns null.
-const joining::Standing* FindOriginal(const joining::MovedHeir& heir, const Fellows& side);
-// Returns true if `member` is such a copy, and its original is in `side`.
-bool IsRecoveredCopy(const joining::Standing& member, const Fellows& side);
+// Returns true if the heir's recovery does not replace `side`. Either the heir is a copy, because its original is in
+// `side`, at its listed address and with all that the heir had. Or `side` has removed it, and has a sound majority.
+bool IsVoid(const joining::DoubtfulHeir& heir, const Fellows& side);
+// Returns true if `member` is such an heir.
+bool HasVoidRecovery(const joining::Standing& member, const Fellows& side);
 
 // Returns true if `side` runs, has begun to serve without entries that `other` had committed by then, and has had
-// neither a client's write nor an operator's consent since. It must also count on a member of `other`, because copies
-// of a whole cluster look like a cluster that has moved. Such a side gives stale answers, and loses nothing by
-// stopping.
+// neither a client's write nor an operator's consent since. Such a side gives stale answers, and loses nothing by
+// stopping. It must also count on a member of `other`, or `other` must have grown from it and still count on it. That
+// is because copies of a whole cluster look like a cluster that has moved.
 bool IsIdleBehind(const Fellows& side, const Fellows& other);
 
 // Returns a member whose side outranks that of `own`, or null. That member has a leader, unless it is of a sound
@@ -59,7 +59,7 @@ bool MayTellOfCallers(const joining::Standing& own, const joining::Request& requ
 
 // Copies of a cluster's volumes may serve at other addresses. Returns the survey without them, if a leader lists the
 // starting member at its own address, has a majority without it, and its side does not have to yield to them. It also
-// leaves out a single member that was recovered from a copy, while the original of that copy answers on this side.
+// leaves out a member that HasVoidRecovery().
 Survey WithoutClones(const joining::Standing& own, const Survey& survey);
 
 }  // namespace keel::server

@@ -99,8 +99,9 @@ void DescribeRecord(const joining::Record& record, Standing* standing) {
     standing->set_witnessed_index(record.witnessed_index());
   }
   standing->set_has_yielded(record.has_yielded() && !record.is_superseded());
-  if (record.is_superseded() || record.has_moved_heir()) standing->set_is_superseded(true);
-  if (record.has_moved_heir() && !record.is_superseded()) *standing->mutable_moved_heir() = record.moved_heir();
+  if (record.is_superseded() || record.has_doubtful_heir()) standing->set_is_superseded(true);
+  if (record.has_doubtful_heir() && !record.is_superseded())
+    *standing->mutable_doubtful_heir() = record.doubtful_heir();
   if (record.is_superseded()) standing->clear_is_set_back();
   // A directory at the member's own address is the original, and may be all that is left once its copy is switched off.
   const bool is_displaced = record.is_copy() && IsListedWhereItRuns(*standing, *standing);
@@ -230,12 +231,20 @@ std::string TroubleOf(const Standing& member) {
   return absl::StrJoin(parts, ", and ");
 }
 
-std::string MovedHeirText(const joining::MovedHeir& heir, const Standing& member) {
+bool HasRemoved(const Standing& member, const joining::DoubtfulHeir& heir) {
+  return member.founding_id() == heir.recovery().founding_id() &&
+         member.membership_index() > heir.recovery().last_index() &&
+         std::ranges::count(member.members(), heir.member_id(), &Standing::Member::id) == 0;
+}
+
+std::string DoubtfulHeirText(const joining::DoubtfulHeir& heir, const Standing& member) {
   const auto listed = std::ranges::find(member.members(), heir.member_id(), &Standing::Member::id);
   const bool has_name = listed != member.members().end() && !listed->name().empty();
-  return absl::StrCat(has_name ? listed->name() : HexId(heir.member_id()), " was recovered at ",
+  return absl::StrCat(has_name ? listed->name() : "member " + HexId(heir.member_id()), " was recovered at ",
                       absl::StrJoin(heir.peer_urls(), ","), " from entry ", heir.recovery().last_index(),
-                      "; if that was a drill on a copy, start the original, and the cluster goes on by itself");
+                      HasRemoved(member, heir)
+                          ? ", which is from before its removal; the cluster goes on by itself once a majority runs"
+                          : "; if that was a drill on a copy, start the original, and the cluster goes on by itself");
 }
 
 bool HasSideYielded(const Standing& member, const Survey& survey) {

@@ -87,8 +87,10 @@ bool HidesLog(const joining::Standing& member);
 // Names the parts that are not sound, as in "the log of n2 is missing". It names no files, so anybody may see it.
 std::string TroubleOf(const joining::Standing& member);
 
-// Tells the operator of `member` what the heir is, and what to do if it is a copy.
-std::string MovedHeirText(const joining::MovedHeir& heir, const joining::Standing& member);
+// Returns true if the membership of `member` is from after the heir's last entry, and lacks the heir.
+bool HasRemoved(const joining::Standing& member, const joining::DoubtfulHeir& heir);
+// Tells the operator of `member` what the heir is, and what makes its recovery void.
+std::string DoubtfulHeirText(const joining::DoubtfulHeir& heir, const joining::Standing& member);
 
 // Returns true if the member's side has stopped for another one. Its recovery then replaces no founding.
 bool HasSideYielded(const joining::Standing& member, const Survey& survey);

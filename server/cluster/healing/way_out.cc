@@ -49,9 +49,9 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
     return each.is_superseded() && each.superseded_start() == 0;
   };
   if (const joining::Standing* const told = fellows.Newest(was_told); remedies.empty() && told != nullptr) {
-    remedies.push_back(told->has_moved_heir() ? "bring back the member that was recovered at " +
-                                                    absl::StrJoin(told->moved_heir().peer_urls(), ",")
-                                              : "bring back the members that have gone on without these");
+    remedies.push_back(told->has_doubtful_heir() ? "bring back the member that was recovered at " +
+                                                       absl::StrJoin(told->doubtful_heir().peer_urls(), ",")
+                                                 : "bring back the members that have gone on without these");
   }
   if (!survey.barred.empty())
     remedies.push_back("mend the TLS settings, which fail with " + absl::StrJoin(survey.barred, ", "));
@@ -329,7 +329,7 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
     if (const std::string trouble = TroubleOf(*member); !trouble.empty()) troubles.insert("; " + trouble);
   }
   for (const joining::Standing* const member : fellows.all()) {
-    if (member->has_moved_heir()) troubles.insert("; " + MovedHeirText(member->moved_heir(), *member));
+    if (member->has_doubtful_heir()) troubles.insert("; " + DoubtfulHeirText(member->doubtful_heir(), *member));
     if (AwaitsAdmission(*member) && HasState(*member))
       troubles.insert("; " + member->name() +
                       " has a new or restored directory, and a restore waits until the members with former data stop");

@@ -138,8 +138,8 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
   }
   // The member may have known these only as callers. A new process may have other flags, and does not ask them.
   if (config_.has_run) urls.insert(situation.record.stopped_for().begin(), situation.record.stopped_for().end());
-  // A moved heir that adds members stops calling, and then no longer counts as a possible copy.
-  urls.insert(own.moved_heir().peer_urls().begin(), own.moved_heir().peer_urls().end());
+  // A doubtful heir that adds members stops calling, and then is no longer doubtful.
+  urls.insert(own.doubtful_heir().peer_urls().begin(), own.doubtful_heir().peer_urls().end());
   for (const auto& member : own.members()) urls.insert(member.peer_urls().begin(), member.peer_urls().end());
   for (const InitialMember& member : config_.initial_cluster) {
     for (const Url& url : member.peer_urls) urls.insert(url.ToString());

@@ -205,8 +205,10 @@ class Lobby {
   absl::StatusOr<Survey> AskAsMember(const Situation& situation, const raftpb::PeerHello& hello) {
     Survey survey = inquiry_.Ask(situation, &hello);
     const auto is_led = [&survey] { return absl::c_any_of(survey.answers, std::mem_fn(&joining::Standing::leads)); };
+    // A single voter may be an older copy from before its cluster has grown.
+    const bool may_be_called = !IsOnlyVoter(situation.own) || config_.advertise_peer_urls_given;
     const bool could_elect =
-        HasAdmittedState(situation.own) && IsVoter(situation.own) && !IsOnlyVoter(situation.own) && !config_.drill;
+        HasAdmittedState(situation.own) && IsVoter(situation.own) && may_be_called && !config_.drill;
     if (!could_elect || is_led() || port_.is_open() || !options_.on_wait) return survey;
     KEEL_RETURN_IF_ERROR(port_.Open(Tls()));
     const absl::Time end = Clock::Real().Now() + std::clamp(absl::Milliseconds(config_.election_ms) / 4,

@@ -518,6 +518,45 @@ class TwoSidesTest(OutageCase):
             member.launch()
         self.advice(f"bring back (the members that|{added.name} with).*--recover=", a, b, c)
 
+    def test_a_recovery_from_before_a_removal_does_not_stop_the_members_that_start_later(self):
+        a, b, c = self.launch(*self.static(3))
+        self.put(c, "early")
+        c.stop()
+        self.wait(lambda: a.ctl("member", "remove", c.name).returncode == 0)
+        self.put(a)
+        self.assertTrue(self.has(b))
+        kill(a, b)
+        (clone,) = self.launch(self.forced_copy(c))
+        a.launch()
+        self.says(a, "which is from before its removal")
+        b.launch()
+        self.assertTrue(all(map(self.has, (a, b))))
+        self.wait(lambda: "was recovered from a copy or a retired directory" in clone.log())
+
+    def grow_and_set_the_founder_back(self):
+        """Returns the stopped founder on a copy from when it was alone, and the two members that it has added."""
+        (founder,) = self.launch(*self.static(1))
+        self.put(founder, "early")
+        copy(founder)
+        added = [self.add(founder)]
+        added.append(self.add(founder))
+        kill(founder)
+        self.put(added[0])
+        return *without_notes(founder), added
+
+    def test_a_founder_that_is_set_back_follows_the_members_that_it_has_added(self):
+        founder, _ = self.grow_and_set_the_founder_back()
+        founder.set("--election-timeout=8000")  # It then listens for 2 s, which is enough on a busy machine.
+        self.assertTrue(self.has(*self.launch(founder)))
+        self.assertNotIn("became leader", founder.log()[founder.log_start :])
+
+    def test_a_founder_that_is_set_back_and_starts_first_stops_for_the_members_that_it_has_added(self):
+        founder, added = self.grow_and_set_the_founder_back()
+        kill(*added)
+        self.assertFalse(self.has(*self.launch(founder)))
+        self.assertTrue(self.has(self.launch(*added)[0]))
+        self.says(founder, "choose the side to keep")
+
     def test_a_member_that_was_recovered_twice_still_looks_for_the_first_given_up_ones(self):
         a, b, c = self.launch(*self.static(3))
         kill(a, b, c)
