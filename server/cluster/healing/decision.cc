@@ -199,11 +199,14 @@ class StartRules {
   }
 
   Verdict Copy() const {
-    if (!own_.waits() || flags_.drills) return std::nullopt;
+    if (flags_.drills) return std::nullopt;
     const Standing* const twin = FindAnswer([this](const Standing& other) {
       return other.member_id() == own_.member_id() && other.founding_id() == own_.founding_id() && !other.waits() &&
              (other.directory_id() == own_.directory_id() || IsOlderVersion(other));
     });
+    // Forked() stops a running member for any leader but one with its own id.
+    const bool is_outled = twin != nullptr && twin->leads() && MayHaveForked(own_.ancestry(), twin->ancestry());
+    if (!own_.waits() && (!is_outled || own_.has_leader() || IsAmongTheLiving())) return std::nullopt;
     if (twin != nullptr && !now_.record.is_copy()) {
       const std::string runs = absl::StrCat("the member already runs at ", absl::StrJoin(twin->peer_urls(), ","));
       if (MayHaveForked(own_.ancestry(), twin->ancestry())) {

@@ -7,9 +7,10 @@ import time
 
 from backups import restore_flags
 from harness import KEELCTL, must, read, run
-from members import listed, lose
+from members import lose
 from older_copies_test import copy, without_notes
-from outage_test import QUICK, OutageCase, accept_any_loss, kill, set_aside
+from outage_test import QUICK, accept_any_loss, kill, set_aside
+from sides import SidesCase
 
 
 def restore(*members):
@@ -19,29 +20,7 @@ def restore(*members):
         member.launch()
 
 
-class TwoSidesTest(OutageCase):
-    def recover(self, member):
-        member.set(self.advice(r"--recover=\S+", member)[0])
-        member.stop()
-        self.launch(member)
-        self.put(member, "recovered")
-
-    def add(self, member):
-        (added,) = self.static(1)
-        self.wait(lambda: member.ctl("member", "add", added.name, f"--peer-urls={added.peer_url}").returncode == 0)
-        peers = (f"{name or added.name}={each['peerURLs'][0]}" for name, each in listed(member).items())
-        added.set("--initial-cluster=" + ",".join(peers))
-        added.set("--initial-cluster-state=existing")
-        self.launch(added)
-        self.wait(lambda: not any(each.get("isLearner") for each in listed(member).values()))
-        return added
-
-    def serve_unseen(self, paused, *others):
-        paused.pause()
-        self.launch(*others)
-        self.put(others[0], "other side")
-        paused.resume()
-
+class TwoSidesTest(SidesCase):
     def test_a_former_majority_that_has_started_unseen_stops_and_keeps_its_writes(self):
         a, b, c = self.launch(*self.members(3, *QUICK))
         kill(a, b)
@@ -372,229 +351,6 @@ class TwoSidesTest(OutageCase):
             member.launch()
         self.assertFalse(self.has(c))
 
-    def move_a_majority(self):
-        """Returns three stopped members, and the copies of the first two, which serve at other addresses."""
-        retired = self.launch(*self.static(3))
-        self.put(retired[0], "early")
-        retired[0].do("lease", "grant", "2")  # Its expiry is no write of a client.
-        for member in retired:
-            member.stop()
-        moved = self.static(3)[:2]
-        for original, clone in zip(retired, moved):
-            shutil.copytree(original.name, clone.name)
-            clone.set("--initial-cluster-state=existing", f"--name={original.name}")
-        self.launch(*moved)
-        for _ in range(30):
-            self.put(moved[0])
-        return retired, moved
-
-    def test_retired_hosts_that_start_together_with_a_member_never_serve(self):
-        (a, b, c), _ = self.move_a_majority()
-        for member in a, b, c:
-            member.set("--election-timeout=8000")  # They then listen for 2 s, which is enough on a busy machine.
-            member.launch()
-        for member in a, b:
-            self.wait(lambda member=member: member.process.poll() is not None or "stops serving" in member.log())
-            self.assertNotIn("elected leader", member.log()[member.log_start :])
-        self.assertTrue(self.has(c))
-
-    def test_retired_hosts_that_have_served_no_write_stop_for_the_members_that_start_later(self):
-        (a, b, c), moved = self.move_a_majority()
-        self.launch(c)
-        kill(c, *moved)
-        for _ in range(2):
-            kill(a, b)
-            self.launch(a, b)
-        self.wait(lambda: "found 0 leases" in a.do("lease", "list"))
-        c.launch()
-        self.says(c, "choose the side to keep")
-        self.assertFalse(self.has(a))  # One member stops no majority.
-        self.launch(moved[0])
-        self.assertTrue(all(map(self.has, (c, *self.launch(moved[1])))))
-        kill(c, *moved)
-        for member in a, b:
-            self.says(member, "has stopped for another side")
-        self.assertEqual(set_aside(), [])
-
-    def test_a_side_without_writes_stops_although_it_has_served_for_longer(self):
-        (a, b, c), moved = self.move_a_majority()
-        self.launch(c)
-        kill(c, *moved)
-        self.launch(a, b)
-        for member in a, b:
-            member.pause()
-        self.put(self.launch(c, *moved)[0], "later")
-        for member in a, b:
-            member.resume()
-        for member in a, b:
-            self.says(member, "choose the side to keep")
-        self.assertTrue(self.has(c, "later"))
-        self.assertFalse(any("stops serving" in member.log() for member in (c, *moved)))
-
-    def test_given_up_members_without_writes_stop_for_a_recovered_cluster_that_has_grown(self):
-        a, b, c = self.launch(*self.static(3))
-        kill(a, b)
-        self.recover(c)
-        added = self.add(c)
-        kill(c, added)
-        self.launch(a, b)
-        self.assertTrue(self.has(self.launch(c, added)[0], "recovered"))
-        for member in a, b:
-            self.wait(lambda member=member: member.process.poll() is not None)
-
-    def test_the_only_link_between_two_foundings_stays_up_to_tell_its_side(self):
-        a, b, c = self.launch(*self.static(3))
-        kill(a, b)
-        self.recover(c)
-        added = [self.add(c)]
-        added.append(self.add(c))
-        kill(c, *added)
-        self.put(self.launch(a, b)[0], "other side")
-        for member in c, *added:
-            member.launch()
-            self.says(member, "a recovery of this side has given the other one up")
-        self.assertTrue(self.has(a, "other side"))
-
-    def forced_copy(self, member):
-        (clone,) = self.static(1)
-        shutil.copytree(member.name, clone.name)
-        clone.set("--force-new-cluster", "--initial-cluster-state=existing")
-        return clone
-
-    def test_a_forced_copy_does_not_take_the_place_of_its_stopped_original(self):
-        a, b, _ = self.launch(*self.static(3))
-        a.stop()
-        clone = self.forced_copy(a)
-        for _ in range(2):
-            self.refuses(clone, "serve a copy with --drill")
-        self.put(b)
-        self.assertTrue(self.has(*self.launch(a)))
-
-    def test_members_that_have_met_a_recovered_copy_go_on_once_its_original_answers(self):
-        for kind, is_copy_off in ("static", False), ("static", True), ("joining", False), ("joining", True):
-            a, b, c = self.launch(*(self.static(3) if kind == "static" else self.members(3, *QUICK)))
-            c.stop()
-            if kind == "static":
-                clone = self.forced_copy(c)
-            else:
-                (clone,) = self.members(1, *QUICK, f"--name={c.settings['name']}", f"--join={c.settings['join']}")
-                shutil.copytree(c.name, clone.name)
-            self.put(a)
-            self.assertTrue(self.has(b))
-            kill(a, b)
-            clone.launch()
-            if kind == "joining":
-                self.recover(clone)
-            self.ready(clone)
-            self.put(clone, "rehearsal")
-            for member in a, b:
-                member.launch()
-                self.says(member, "if that was a drill on a copy")
-            if is_copy_off:
-                kill(clone, a, b)
-                for member in a, b:
-                    member.launch()
-                self.advice(f"was recovered at {clone.peer_url}.*start the original(?s:.*)--recover=", a, b)
-            c.launch()
-            self.assertTrue(all(map(self.has, (a, b, c))))
-            if not is_copy_off:
-                self.wait(lambda clone=clone: "was recovered from a copy" in clone.log())
-            kill(a, b, c, clone)
-        self.assertEqual(set_aside(), [])
-
-    def test_members_that_have_met_a_grown_recovery_wait_beside_its_original(self):
-        a, b, c = self.launch(*self.static(3))
-        kill(a, b, c)
-        (clone,) = self.launch(self.forced_copy(c))
-        for member in a, b:
-            member.launch()
-            self.says(member, "if that was a drill on a copy")
-        added = self.add(clone)
-        for member in a, b:
-            # It exits if the recovered member answers first, and waits if the added one does.
-            self.wait(lambda each=member: each.process.poll() is not None or "another founding of this" in each.log())
-        kill(clone, added, a, b)
-        for member in a, b, c:
-            member.launch()
-        self.advice(f"bring back (the members that|{added.name} with).*--recover=", a, b, c)
-
-    def test_a_recovery_from_before_a_removal_does_not_stop_the_members_that_start_later(self):
-        a, b, c = self.launch(*self.static(3))
-        self.put(c, "early")
-        c.stop()
-        self.wait(lambda: a.ctl("member", "remove", c.name).returncode == 0)
-        self.put(a)
-        self.assertTrue(self.has(b))
-        kill(a, b)
-        (clone,) = self.launch(self.forced_copy(c))
-        a.launch()
-        self.says(a, "which is from before its removal")
-        b.launch()
-        self.assertTrue(all(map(self.has, (a, b))))
-        self.wait(lambda: "was recovered from a copy or a retired directory" in clone.log())
-
-    def grow_and_set_the_founder_back(self):
-        """Returns the stopped founder on a copy from when it was alone, and the two members that it has added."""
-        (founder,) = self.launch(*self.static(1))
-        self.put(founder, "early")
-        copy(founder)
-        added = [self.add(founder)]
-        added.append(self.add(founder))
-        kill(founder)
-        self.put(added[0])
-        return *without_notes(founder), added
-
-    def test_a_founder_that_is_set_back_follows_the_members_that_it_has_added(self):
-        founder, _ = self.grow_and_set_the_founder_back()
-        founder.set("--election-timeout=8000")  # It then listens for 2 s, which is enough on a busy machine.
-        self.assertTrue(self.has(*self.launch(founder)))
-        self.assertNotIn("became leader", founder.log()[founder.log_start :])
-
-    def test_a_founder_that_is_set_back_and_starts_first_stops_for_the_members_that_it_has_added(self):
-        founder, added = self.grow_and_set_the_founder_back()
-        kill(*added)
-        self.assertFalse(self.has(*self.launch(founder)))
-        self.assertTrue(self.has(self.launch(*added)[0]))
-        self.says(founder, "choose the side to keep")
-
-    def test_a_member_that_was_recovered_twice_still_looks_for_the_first_given_up_ones(self):
-        a, b, c = self.launch(*self.static(3))
-        kill(a, b, c)
-        (clone,) = self.launch(self.forced_copy(c))
-        clone.set("--force-new-cluster=false")
-        kill(self.add(clone))
-        self.recover(clone)
-        self.serve_unseen(clone, a, b)
-        for member in a, b:
-            self.wait(lambda member=member: member.process.poll() is not None or "stops serving" in member.log())
-        self.assertTrue(self.has(clone, "recovered"))
-
-    def test_the_later_recovery_of_a_member_and_its_copy_stops(self):
-        a, b, c = self.launch(*self.static(3))
-        kill(a, b, c)
-        (clone,) = self.launch(self.forced_copy(c))
-        self.put(clone)
-        clone.pause()
-        c.launch()
-        self.recover(c)
-        clone.resume()
-        self.wait(lambda: "stops serving" in c.log())
-        self.assertTrue(self.has(clone))
-
-    def test_a_forced_copy_does_not_stop_the_cluster_in_which_its_original_starts(self):
-        members = self.launch(*self.static(3))
-        members[0].stop()
-        clone = self.forced_copy(members[0])
-        self.put(self.launch(*members[:1])[0])
-        kill(*members)
-        self.put(self.launch(clone)[0], "rehearsal")
-        members[0].launch()
-        self.says(members[0], "no leader yet")
-        self.launch(*members[1:])
-        self.wait(lambda: clone.process.poll() is not None)
-        self.assertTrue(all(map(self.has, members)))
-        self.assertFalse(any("stops serving" in member.log() for member in members))
-
     def cold_copies(self, kind):
         """Returns three stopped members, and members at other addresses that have copies of their directories."""
         originals = self.launch(*(self.static(3) if kind == "static" else self.members(3, *QUICK)))
@@ -643,19 +399,6 @@ class TwoSidesTest(OutageCase):
                 self.assertTrue(self.has(*self.launch(chosen), "early"))
             if kind == "joining":
                 self.ready(*originals)
-
-    def test_a_side_that_has_stopped_takes_no_copy_of_its_rival_for_that_rival(self):
-        retired, moved = self.move_a_majority()
-        for member in moved:
-            member.pause()
-        self.put(self.launch(*retired)[0], "other side")
-        for member in moved:
-            member.resume()
-        for member in retired:
-            self.says(member, "choose the side to keep")
-        kill(*moved)
-        self.advice(r"(?s)has stopped for another side.*bring back the members that were seen.*--recover=", *retired)
-        self.assertTrue(self.has(self.launch(*moved)[0]))
 
     def test_two_recoveries_from_one_cluster_are_rivals_also_after_one_has_grown(self):
         a, b, c = self.launch(*self.members(3, *QUICK))

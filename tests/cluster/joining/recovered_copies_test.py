@@ -1,0 +1,124 @@
+"""A recovery on a copy or on a retired disk does not overrule its cluster (docs/outage.md, "Two sides")."""
+
+import shutil
+
+from outage_test import QUICK, kill, set_aside
+from sides import SidesCase
+
+
+class RecoveredCopiesTest(SidesCase):
+    def forced_copy(self, member):
+        (clone,) = self.static(1)
+        shutil.copytree(member.name, clone.name)
+        clone.set("--force-new-cluster", "--initial-cluster-state=existing")
+        return clone
+
+    def test_a_forced_copy_does_not_take_the_place_of_its_stopped_original(self):
+        a, b, _ = self.launch(*self.static(3))
+        a.stop()
+        clone = self.forced_copy(a)
+        for _ in range(2):
+            self.refuses(clone, "serve a copy with --drill")
+        self.put(b)
+        self.assertTrue(self.has(*self.launch(a)))
+
+    def test_members_that_have_met_a_recovered_copy_go_on_once_its_original_answers(self):
+        for kind, is_copy_off in ("static", False), ("static", True), ("joining", False), ("joining", True):
+            a, b, c = self.launch(*(self.static(3) if kind == "static" else self.members(3, *QUICK)))
+            c.stop()
+            if kind == "static":
+                clone = self.forced_copy(c)
+            else:
+                (clone,) = self.members(1, *QUICK, f"--name={c.settings['name']}", f"--join={c.settings['join']}")
+                shutil.copytree(c.name, clone.name)
+            self.put(a)
+            self.assertTrue(self.has(b))
+            kill(a, b)
+            clone.launch()
+            if kind == "joining":
+                self.recover(clone)
+            self.ready(clone)
+            self.put(clone, "rehearsal")
+            for member in a, b:
+                member.launch()
+                self.says(member, "if that was a drill on a copy")
+            if is_copy_off:
+                kill(clone, a, b)
+                for member in a, b:
+                    member.launch()
+                self.advice(f"was recovered at {clone.peer_url}.*start the original(?s:.*)--recover=", a, b)
+            c.launch()
+            self.assertTrue(all(map(self.has, (a, b, c))))
+            if not is_copy_off:
+                self.wait(lambda clone=clone: "was recovered from a copy" in clone.log())
+            kill(a, b, c, clone)
+        self.assertEqual(set_aside(), [])
+
+    def test_members_that_have_met_a_grown_recovery_wait_beside_its_original(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b, c)
+        (clone,) = self.launch(self.forced_copy(c))
+        for member in a, b:
+            member.launch()
+            self.says(member, "if that was a drill on a copy")
+        added = self.add(clone)
+        for member in a, b:
+            # It exits if the recovered member answers first, and waits if the added one does.
+            self.wait(lambda each=member: each.process.poll() is not None or "another founding of this" in each.log())
+        kill(clone, added, a, b)
+        for member in a, b, c:
+            member.launch()
+        self.advice(f"bring back (the members that|{added.name} with).*--recover=", a, b, c)
+
+    def test_a_recovery_from_before_a_removal_does_not_stop_the_members_that_start_later(self):
+        a, b, c = self.launch(*self.static(3))
+        self.put(c, "early")
+        c.stop()
+        self.wait(lambda: a.ctl("member", "remove", c.name).returncode == 0)
+        self.put(a)
+        self.assertTrue(self.has(b))
+        kill(a, b)
+        (clone,) = self.launch(self.forced_copy(c))
+        a.launch()
+        self.says(a, "which is from before its removal")
+        b.launch()
+        self.assertTrue(all(map(self.has, (a, b))))
+        self.wait(lambda: "was recovered from a copy or a retired directory" in clone.log())
+
+    def test_a_member_that_was_recovered_twice_still_looks_for_the_first_given_up_ones(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b, c)
+        (clone,) = self.launch(self.forced_copy(c))
+        clone.set("--force-new-cluster=false")
+        kill(self.add(clone))
+        self.recover(clone)
+        self.serve_unseen(clone, a, b)
+        for member in a, b:
+            self.wait(lambda member=member: member.process.poll() is not None or "stops serving" in member.log())
+        self.assertTrue(self.has(clone, "recovered"))
+
+    def test_the_later_recovery_of_a_member_and_its_copy_stops(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b, c)
+        (clone,) = self.launch(self.forced_copy(c))
+        self.put(clone)
+        clone.pause()
+        c.launch()
+        self.recover(c)
+        clone.resume()
+        self.wait(lambda: "stops serving" in c.log())
+        self.assertTrue(self.has(clone))
+
+    def test_a_forced_copy_does_not_stop_the_cluster_in_which_its_original_starts(self):
+        members = self.launch(*self.static(3))
+        members[0].stop()
+        clone = self.forced_copy(members[0])
+        self.put(self.launch(*members[:1])[0])
+        kill(*members)
+        self.put(self.launch(clone)[0], "rehearsal")
+        members[0].launch()
+        self.says(members[0], "no leader yet")
+        self.launch(*members[1:])
+        self.wait(lambda: clone.process.poll() is not None)
+        self.assertTrue(all(map(self.has, members)))
+        self.assertFalse(any("stops serving" in member.log() for member in members))
