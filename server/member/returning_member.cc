@@ -33,7 +33,7 @@ absl::Status CheckFlags(const Config& config, const storage::MemberIdentity& ide
   const InitialIds wanted = ComputeIds(config);
   if (wanted.self == identity.member_id) return absl::OkStatus();
   if (identity.name != config.name &&
-      std::ranges::contains(config.initial_cluster, identity.name, &InitialMember::name)) {
+      std::ranges::count(config.initial_cluster, identity.name, &InitialMember::name) > 0) {
     return absl::FailedPreconditionError(
         absl::StrCat("data directory ", config.data_dir, " belongs to member ", HexId(identity.member_id), " (",
                      identity.name, "), but the flags name this one ", config.name,
@@ -44,7 +44,7 @@ absl::Status CheckFlags(const Config& config, const storage::MemberIdentity& ide
   // The members in --initial-cluster must belong to this member's cluster. If none answers, a matching cluster token is
   // enough.
   if (answering.empty() ? ComputeMemberId(listed, config.initial_cluster_token) == identity.member_id
-                        : std::ranges::contains(answering, identity.cluster_id))
+                        : std::ranges::count(answering, identity.cluster_id) > 0)
     return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "data directory ", config.data_dir, " belongs to cluster ", HexId(identity.cluster_id),

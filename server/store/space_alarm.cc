@@ -48,7 +48,7 @@ void SpaceAlarm::Raise(absl::AnyInvocable<void()> refuse) {
   // A write of the past that did not fit then; whether there is room now is not known yet.
   if (!refuse && !options_.has_caught_up()) return;
   // The leader would take an observer's alarm back, and the voters would refuse writes until then, again and again.
-  if (std::ranges::contains(store_.membership().observers, options_.member_id)) {
+  if (std::ranges::count(store_.membership().observers, options_.member_id) > 0) {
     if (refuse) refuse();
     return;
   }
