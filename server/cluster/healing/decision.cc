@@ -236,7 +236,7 @@ class StartRules {
   // original's data.
   Verdict ForcedElsewhere() const {
     if (!flags_.forces || flags_.drills || !own_.waits() || !HasAdmittedState(own_) || IsOnlyVoter(own_) ||
-        FindListed(own_, own_) == nullptr || IsListedWhereItRuns(own_, own_) || (IsForced() && IsOutage()))
+        !IsListedElsewhere(own_, own_) || (IsForced() && IsOutage()))
       return std::nullopt;
     return Decision{kRefuse,
                     absl::StrCat("--force-new-cluster is refused, because ",
@@ -477,8 +477,8 @@ class StartRules {
     if (!MayHoldMoreThanHeir() || Accepts(token)) return JoinAnew(why);
     Decision choice =
         AwaitChoice(absl::StrCat(why, ", and may lack writes that ", own_.name(), " holds"), token, *heir);
-    if (const std::optional<joining::DoubtfulHeir> moved = FindDoubtfulHeir(own_, survey_); moved.has_value())
-      absl::StrAppend(&choice.reason, ". ", DoubtfulHeirText(*moved, own_));
+    if (const std::optional<joining::DoubtfulHeir> doubtful = FindDoubtfulHeir(own_, survey_); doubtful.has_value())
+      absl::StrAppend(&choice.reason, ". ", DoubtfulHeirText(*doubtful, own_));
     return choice;
   }
   bool ClaimsFoundingOf(const Standing& rival) const {
@@ -603,8 +603,7 @@ class StartRules {
     }
     // The members of a side stop one after the other, so its last leader must not call the first ones back.
     const bool is_led = Leader() != nullptr && (!own_.has_yielded() || fellows_.CanElect(&Standing::has_leader));
-    const bool is_cleared =
-        own_.has_doubtful_heir() && own_.superseded_start() == 0 && IsVoid(own_.doubtful_heir(), fellows_);
+    const bool is_cleared = IsSupersededInDoubt(own_) && IsVoid(own_.doubtful_heir(), fellows_);
     if (!(own_.is_set_back() || (own_.is_superseded() && !is_cleared)) || is_led || fellows_.NextSetBack() == &own_)
       return std::nullopt;
     if (IsLastResort() || (IsForced() && IsOutage())) return std::nullopt;

@@ -149,8 +149,8 @@ std::optional<joining::DoubtfulHeir> FindDoubtfulHeir(const joining::Standing& o
   std::optional<joining::DoubtfulHeir> heir;
   for (const joining::Standing& other : survey.answers) {
     if (other.cluster_id() != own.cluster_id()) continue;
-    const bool has_moved = FindListed(own, other) != nullptr && !IsListedWhereItRuns(own, other);
-    if ((has_moved || HasRemoved(own, AsHeir(other))) && IsSingleHeirOf(other, own) && !HasSideYielded(other, survey)) {
+    const bool is_doubtful = IsListedElsewhere(own, other) || HasRemoved(own, AsHeir(other));
+    if (is_doubtful && IsSingleHeirOf(other, own) && !HasSideYielded(other, survey)) {
       heir = AsHeir(other);
     } else if (other.caller_is_removed() || (other.has_leader() && !absl::c_linear_search(fellows.all(), &other))) {
       return std::nullopt;
@@ -165,7 +165,7 @@ bool IsVoid(const joining::DoubtfulHeir& heir, const Fellows& side) {
            IsListedWhereItRuns(each, each) && each.last_index() >= heir.recovery().last_index();
   };
   const auto could_vote = [](joining::Standing each) {
-    if (each.has_doubtful_heir() && each.superseded_start() == 0) each.clear_is_superseded();
+    if (IsSupersededInDoubt(each)) each.clear_is_superseded();
     return CanVote(each);
   };
   const auto has_removed = [&heir](const joining::Standing& each) { return HasRemoved(each, heir); };
@@ -233,7 +233,7 @@ bool MayTellOfCallers(const joining::Standing& own, const joining::Request& requ
   joining::Standing caller;
   caller.set_member_id(request.member_id());
   *caller.mutable_peer_urls() = request.peer_urls();
-  return !own.waits() || !CanVote(own) || FindListed(own, caller) == nullptr || IsListedWhereItRuns(own, caller);
+  return !own.waits() || !CanVote(own) || !IsListedElsewhere(own, caller);
 }
 
 Survey WithoutClones(const joining::Standing& own, const Survey& survey) {

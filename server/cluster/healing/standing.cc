@@ -140,6 +140,11 @@ bool IsListedWhereItRuns(const Standing& lister, const Standing& process) {
   return listed != nullptr && IsAt(*listed, process);
 }
 
+bool IsListedElsewhere(const Standing& lister, const Standing& process) {
+  const Standing::Member* const listed = FindListed(lister, process);
+  return listed != nullptr && !IsAt(*listed, process);
+}
+
 std::vector<std::string> BarredVoters(const Standing& own, const Survey& survey) {
   std::vector<std::string> urls;
   for (const Standing::Member& listed : own.members()) {
@@ -229,6 +234,10 @@ std::string TroubleOf(const Standing& member) {
                                  condition == Standing::MISSING ? " is missing" : " is damaged"));
   }
   return absl::StrJoin(parts, ", and ");
+}
+
+bool IsSupersededInDoubt(const Standing& member) {
+  return member.has_doubtful_heir() && member.superseded_start() == 0;
 }
 
 bool HasRemoved(const Standing& member, const joining::DoubtfulHeir& heir) {

@@ -58,6 +58,8 @@ bool IsAt(const joining::Standing::Member& listed, const joining::Standing& proc
 const joining::Standing::Member* FindListed(const joining::Standing& lister, const joining::Standing& process);
 // Returns true if `lister` has the member of `process` at one of that process's peer URLs.
 bool IsListedWhereItRuns(const joining::Standing& lister, const joining::Standing& process);
+// Returns true if it has that member, but at none of those URLs.
+bool IsListedElsewhere(const joining::Standing& lister, const joining::Standing& process);
 // Returns true if no founding has admitted the directory yet. A cluster that 0.1 has founded has the founding id zero.
 bool AwaitsAdmission(const joining::Standing& member);
 // Returns true if the directory holds a backup, and has not taken part in a cluster yet.
@@ -87,6 +89,8 @@ bool HidesLog(const joining::Standing& member);
 // Names the parts that are not sound, as in "the log of n2 is missing". It names no files, so anybody may see it.
 std::string TroubleOf(const joining::Standing& member);
 
+// Returns true if nothing but a doubtful heir shows that the member is superseded.
+bool IsSupersededInDoubt(const joining::Standing& member);
 // Returns true if the membership of `member` is from after the heir's last entry, and lacks the heir.
 bool HasRemoved(const joining::Standing& member, const joining::DoubtfulHeir& heir);
 // Tells the operator of `member` what the heir is, and what makes its recovery void.
