@@ -75,6 +75,10 @@ std::optional<VolumeNote> UnlessOfTmpfs(std::optional<VolumeNote> note) {
   return note;
 }
 
+std::optional<VolumeNote> ReadWithoutTip(const std::string& path) {
+  return UnlessOfTmpfs(ParseVolumeNote(path, ReadSmallFile(path).value_or("")));
+}
+
 std::optional<VolumeNote> WithTip(std::optional<VolumeNote> note) {
   if (note.has_value()) AddNoteTip(&*note);
   return note;
@@ -164,9 +168,7 @@ WrongVolume ChoiceOfCluster(const Config& config, const VolumeNote& note) {
 
 }  // namespace
 
-std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) {
-  return WithTip(UnlessOfTmpfs(ParseVolumeNote(path, ReadSmallFile(path).value_or(""))));
-}
+std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) { return WithTip(ReadWithoutTip(path)); }
 
 std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
   return WithTip(UnlessOfTmpfs(ReadNoteOrSpare(config)));
@@ -175,7 +177,7 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
 std::vector<VolumeNote> ReadAllVolumeNotes() {
   std::vector<VolumeNote> notes;
   for (const std::filesystem::path& path : ListCacheFiles(kVolumeNoteExtension)) {
-    if (std::optional<VolumeNote> note = ReadVolumeNoteAt(path); note.has_value()) notes.push_back(*std::move(note));
+    if (std::optional<VolumeNote> note = ReadWithoutTip(path); note.has_value()) notes.push_back(*std::move(note));
   }
   return notes;
 }

@@ -61,7 +61,7 @@ inline bool MayHaveServed(const VolumeNote& note) { return note.has_served || no
 // Returns nullopt if the member has no note that can be read.
 std::optional<VolumeNote> ReadVolumeNote(const Config& config);
 std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path);
-// Returns the notes of all members that share this one's folder.
+// Returns the notes of all members that share this one's folder, without their tips.
 std::vector<VolumeNote> ReadAllVolumeNotes();
 // These three write the note at a member's start, and keep it up to date. A failure stops nothing.
 void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, const storage::StateStore& store,
