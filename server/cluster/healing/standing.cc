@@ -240,10 +240,12 @@ bool IsSupersededInDoubt(const Standing& member) {
   return member.has_doubtful_heir() && member.superseded_start() == 0;
 }
 
+// After a crash the state may be minutes behind the log, so it may lack the removal, and even the admission.
 bool HasRemoved(const Standing& member, const joining::DoubtfulHeir& heir) {
-  return member.founding_id() == heir.recovery().founding_id() &&
-         member.membership_index() > heir.recovery().last_index() &&
-         std::ranges::count(member.members(), heir.member_id(), &Standing::Member::id) == 0;
+  if (member.founding_id() != heir.recovery().founding_id() || LogEnd(member) <= LogEnd(heir.recovery())) return false;
+  const auto listed = std::ranges::find(member.members(), heir.member_id(), &Standing::Member::id);
+  if (listed != member.members().end()) return listed->is_unlisted();
+  return !member.voters().empty() && !absl::c_linear_search(member.voters(), heir.member_id());
 }
 
 std::string DoubtfulHeirText(const joining::DoubtfulHeir& heir, const Standing& member) {

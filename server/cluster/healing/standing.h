@@ -91,7 +91,7 @@ std::string TroubleOf(const joining::Standing& member);
 
 // Returns true if nothing but a doubtful heir shows that the member is superseded.
 bool IsSupersededInDoubt(const joining::Standing& member);
-// Returns true if the membership of `member` is from after the heir's last entry, and lacks the heir.
+// Returns true if the log of `member` goes beyond that of the heir, and its newest membership lacks the heir.
 bool HasRemoved(const joining::Standing& member, const joining::DoubtfulHeir& heir);
 // Tells the operator of `member` what the heir is, and what makes its recovery void.
 std::string DoubtfulHeirText(const joining::DoubtfulHeir& heir, const joining::Standing& member);

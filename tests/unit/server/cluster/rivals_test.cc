@@ -148,5 +148,29 @@ TEST_F(IdleSideTest, ARecoveredCopyYieldsOnlyToAnOriginalThatHasAllItsEntries) {
   }
 }
 
+// The state of member 1 is from before the entries of its log, as after a crash.
+TEST_F(IdleSideTest, ARemovalCountsEvenIfOnlyTheLogHasIt) {
+  const auto has_removed = [](uint64_t id, raft::EntryId last, std::initializer_list<uint64_t> voters) {
+    Standing member = Member(1, /*is_retired=*/false);
+    member.clear_voters();
+    raft::Membership newest;
+    for (const uint64_t voter : voters) newest.voters.emplace_back(voter);
+    DescribeLog(raft::Index(1), last, newest, &member);
+    joining::DoubtfulHeir heir;
+    heir.set_member_id(id);
+    heir.mutable_recovery()->set_founding_id(8);
+    heir.mutable_recovery()->set_last_term(3);
+    heir.mutable_recovery()->set_last_index(11);
+    return HasRemoved(member, heir);
+  };
+  const raft::EntryId later{raft::Term(3), raft::Index(13)};
+  EXPECT_TRUE(has_removed(3, later, {1, 2}));
+  EXPECT_FALSE(has_removed(3, later, {1, 2, 3}));
+  EXPECT_TRUE(has_removed(4, later, {1, 2, 3}));
+  EXPECT_FALSE(has_removed(4, later, {1, 2, 3, 4}));
+  // A former leader's log can be longer, and still be from before the admission.
+  EXPECT_FALSE(has_removed(4, {raft::Term(2), raft::Index(13)}, {1, 2, 3}));
+}
+
 }  // namespace
 }  // namespace keel::server
