@@ -9,7 +9,7 @@ from backups import restore_flags
 from harness import KEELCTL, must, read, run
 from members import lose
 from older_copies_test import copy, without_notes
-from outage_test import QUICK, accept_any_loss, kill, set_aside
+from outage_test import QUICK, accept_any_loss, kill, prune_with_consent, set_aside
 from sides import SidesCase
 
 
@@ -189,7 +189,8 @@ class TwoSidesTest(SidesCase):
         self.wait(lambda: "wrote a base" in clone.log())
         self.put(clone, "other side")
         clone.stop()
-        self.wait(lambda: run(KEELCTL, "archive", "prune", "archive", "--retention=1s") and len(glob.glob("archive/*.base")) == 1)
+        # An original that has run beside the copy may have noted that copy's entries as lost.
+        self.wait(lambda: prune_with_consent() and len(glob.glob("archive/*.base")) == 1)
 
     def test_a_member_does_not_take_the_base_of_its_copy_for_its_own(self):
         original, clone = self.start_copies_of_a_paused_member(1, "--archive-interval=200ms")
