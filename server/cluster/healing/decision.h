@@ -113,14 +113,8 @@ bool AsksToRecover(const Situation& situation);
 // Returns the refusal for a drill with this Situation::shared_address.
 std::string SharedAddressText(const std::string& url);
 
-// Notes in `record` what must be durable before the decision is carried out.
-void Remember(const Situation& situation, const Survey& survey, const Decision& decision, joining::Record* record);
-
 // Voids the member's recovery token. Call it whenever the member finds a leader after a start or an outage.
 inline void EndOutage(joining::Record* record) { record->set_outages(record->outages() + 1); }
-
-// Returns what a directory keeps of its record once its data has been set aside.
-joining::Record RecordAfterLeaving(const joining::Record& record);
 
 // Returns the answer with the newest list of members, or null if no answer has one.
 const joining::Standing* NewestList(const Survey& survey);

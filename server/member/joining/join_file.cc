@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/status_macros.h"
 #include "server/cluster/founding/record_file.h"
-#include "server/cluster/healing/decision.h"
+#include "server/cluster/healing/remember.h"
 #include "server/upkeep/archive/options.h"
 #include "storage/data_dir.h"
 #include "storage/data_files.h"

@@ -12,6 +12,7 @@
 #include "server/cluster/healing/entry_loan.h"
 #include "server/cluster/healing/known_urls.h"
 #include "server/cluster/healing/other_cluster.h"
+#include "server/cluster/healing/remember.h"
 #include "server/member/first_start.h"
 #include "server/member/joining/first_state.h"
 #include "server/member/joining/join_flags.h"

@@ -6,6 +6,7 @@
 #include "absl/time/clock.h"
 #include "raft/divergence.h"
 #include "server/cluster/healing/known_urls.h"
+#include "server/cluster/healing/remember.h"
 #include "server/cluster/healing/turns.h"
 #include "server/cluster/joining/layout.h"
 #include "server/member/member_archive.h"

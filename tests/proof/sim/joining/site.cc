@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <stdexcept>
 #include "raft/divergence.h"
+#include "server/cluster/healing/remember.h"
 #include "server/cluster/joining/layout.h"
 #include "server/cluster/peer/ancestry.h"
 

@@ -1,6 +1,7 @@
 // The part of the site that stands in for the lobby and the lookout: it carries out what server::Decide() says.
 
 #include <algorithm>
+#include "server/cluster/healing/remember.h"
 #include "tests/proof/sim/joining/site.h"
 
 namespace keel::sim::join {

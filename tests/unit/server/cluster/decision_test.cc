@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include "absl/strings/str_cat.h"
+#include "server/cluster/healing/remember.h"
 #include "server/cluster/healing/token_expiry.h"
 #include "server/cluster/healing/way_out.h"
 #include "server/cluster/peer/ancestry.h"
