@@ -1,11 +1,14 @@
 #include "server/recipes/reaper.h"
 
+#include <utility>
+#include "server/store/undone.h"
+
 namespace keel::server {
 
 Reaper::Reaper(Store* store, Rules rules)
-    : rules_(rules),
+    : rules_(std::move(rules)),
       store_(*store),
-      watch_(store, rules.prefix),
+      watch_(store, rules_.prefix),
       requests_(store),
       job_("reaper", [this] { return Step(); }, store->scheduler()) {
   job_.Start(absl::Seconds(1));
@@ -17,6 +20,8 @@ void Reaper::Stop() {
 }
 
 absl::Duration Reaper::Step() {
+  if (const int64_t rollback = UndoneAt(store_, 0); std::exchange(rollback_revision_, rollback) != rollback)
+    watch_.Close();
   const auto changed = watch_.Poll();
   if (!changed.has_value()) {
     suspects_.clear();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include "base/job.h"
@@ -15,10 +16,11 @@ class Reaper {
  public:
   struct Rules {
     // The records lie below this prefix. A record is examined when its key changes, or its key with '#' and a suffix.
+    // All are examined after a restore or a recovery.
     const char* prefix;
     const char* readable;  // `due` may read below this prefix.
     // Returns the request that the record calls for, if any.
-    std::optional<FamilyRequest> (*due)(Overlay& keys, const std::string& key);
+    std::function<std::optional<FamilyRequest>(Overlay& keys, const std::string& key)> due;
   };
 
   Reaper(Store* store, Rules rules);
@@ -32,6 +34,7 @@ class Reaper {
   LeaderWatch watch_;
   OwnRequests requests_;
   std::map<std::string, absl::Time> suspects_;  // The keys of the records to look at, and when.
+  int64_t rollback_revision_ = 0;
   Job job_;
 };
 

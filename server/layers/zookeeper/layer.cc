@@ -13,6 +13,7 @@
 #include "server/layers/zookeeper/objects.h"
 #include "server/layers/zookeeper/port/port.h"
 #include "server/recipes/reaper.h"
+#include "server/store/undone.h"
 
 namespace keel::server::zookeeper {
 namespace {
@@ -88,7 +89,10 @@ class Running final : public RunningLayer {
   explicit Running(const LayerHost* host) : host_(*host) {}
 
   absl::Status Start() override {
-    sessions_.emplace(host_.store, Reaper::Rules{kSessionPrefix, kTreePrefix, EndIfExpired});
+    const auto due = [store = host_.store](Overlay& keys, const std::string& key) {
+      return EndIfExpired(keys, key, UndoneAt(*store, 0));
+    };
+    sessions_.emplace(host_.store, Reaper::Rules{kSessionPrefix, kTreePrefix, due});
     sweeper_.emplace(host_.store, flags_.sweep_interval);
     if (!flags_.addresses.empty()) {
       Options options = flags_.port;

@@ -1,6 +1,7 @@
 """Tests `keelctl locks` for all protocols, and that renewals wait for nobody."""
 
 import concurrent.futures
+import contextlib
 import json
 import os
 import signal
@@ -132,14 +133,18 @@ class LocksTest(LayersCase):
         eventually(lambda: member.ctl("put", "k", "v").returncode == 0)
         self.assertEqual((member.renew(1), member.renew(2), member.consul.ask("PUT", f"session/renew/{session}").status), (0, 200, 404))
 
+        timeouts = set()
+
         def count_holders():
             member.renew(1)
-            self.assertEqual(member.session(of=client).timeout, 0)
+            with contextlib.suppress(ConnectionError):  # No answer comes between the lease's end and that of the node.
+                timeouts.add(member.session(of=client).timeout)
             held = [lock["places"][0].get("breaking", False) for lock in member.must("keel/lock/list", text=b64("/"))["locks"]]
             self.assertTrue(held == [True, True] or time.monotonic() - began >= 5, held)
             return sum(held)
 
         eventually(lambda: count_holders() == 0)
+        self.assertEqual(timeouts | {member.session(of=client).timeout}, {0})
         eventually(lambda: "The holder has lost the lock" in read("break.log"))
         # A holder that gives up need not be waited for.
         member.consul.put(f"session/destroy/{session}")

@@ -99,6 +99,19 @@ class RollbackTest(ZooKeeperCase):
         self.assertIn("fencing tokens of locks can repeat", self.restore(member, "snapshot", "restore", "backup"))
         self.take_over(member, lost)
 
+    def test_no_node_of_a_former_session_is_left_when_a_client_learns_of_its_expiry(self):
+        (member,) = self.begin(1)
+        for flags in [], ["--advance-revision"]:
+            earlier = self.connected(member)
+            earlier.create("/waiter-", flags=wire.EPHEMERAL | wire.SEQUENTIAL)
+            member.do("snapshot", "save", "backup")
+            later = self.client(member)
+            for client in earlier, later:
+                self.restore(member, "snapshot", "restore", "backup", *flags)
+                member.up()
+                self.assertEqual(self.connected(member, of=client).session, 0)
+                self.assertEqual(self.connected(member).children("/"), ["zookeeper"])
+
     def test_clients_and_doctor_are_answered_during_the_grace(self):
         (member,) = self.begin(1, "--lock-grace=1h")
         self.assertNotIn("--lock-grace", member.ctl("doctor").text)

@@ -24,6 +24,15 @@ constexpr uint32_t kSaslVersion = 4;
 
 std::string NoResult() { return ""; }
 
+// Such a session may have had nodes that are gone, and only its expiry tells the client so.
+bool IsRolledBack(Overlay& keys, int64_t session, int64_t rollback_revision) {
+  return rollback_revision != 0 && keys.Get(SessionKey(session)).value_or(Overlay::Stored()).mod <= rollback_revision;
+}
+
+bool HasExpired(Overlay& keys, int64_t session, int64_t rollback_revision) {
+  return !keys.Has(LeaseKey(session)) || IsRolledBack(keys, session, rollback_revision);
+}
+
 // Executes one command.
 class Execution {
  public:
@@ -37,7 +46,8 @@ class Execution {
 
   absl::StatusOr<std::string> operator()(const Connect& connect) {
     KEEL_RETURN_IF_ERROR(Admit(Access::kRead));
-    if (connect.resumes && IsRolledBack(connect.session.id)) return absl::NotFoundError("the session has expired");
+    if (connect.resumes && IsRolledBack(keys_, connect.session.id, context_.rollback_revision))
+      return Expiry(connect.session.id);
     if (connect.zxid_seen > head_.zxid) {
       return absl::OutOfRangeError(
           absl::StrCat("the client has seen zxid ", connect.zxid_seen, ", but the tree is at ", head_.zxid,
@@ -46,8 +56,8 @@ class Execution {
     const Session& session = connect.session;
     if (connect.resumes) {
       const std::optional<Session> known = LiveSession(session.id);
-      if (!known.has_value() || known->password_hash != session.password_hash)
-        return absl::NotFoundError("the session has expired");
+      if (!known.has_value()) return Expiry(session.id);
+      if (known->password_hash != session.password_hash) return absl::NotFoundError("the session has expired");
       news_.set_session(session.id);
     } else if (keys_.Has(SessionKey(session.id))) {
       return absl::AbortedError("the session's id is in use");
@@ -80,7 +90,8 @@ class Execution {
     KEEL_RETURN_IF_ERROR(Admit(Access::kRead));
     if (end.connection != 0) {
       KEEL_RETURN_IF_ERROR(CheckOwner(end.session, end.connection));
-    } else if (!has_tree_ || keys_.Has(LeaseKey(end.session)) || !keys_.Has(SessionKey(end.session))) {
+    } else if (!has_tree_ || !HasExpired(keys_, end.session, context_.rollback_revision) ||
+               !keys_.Has(SessionKey(end.session))) {
       return NoResult();
     }
     TreeEdit edit(&keys_, next_zxid_, 0, context_.rollback_revision);
@@ -151,10 +162,14 @@ class Execution {
     return Finish(NoResult());
   }
 
-  // Such a session may have had nodes that are gone, and only its expiry tells the client so.
-  bool IsRolledBack(int64_t id) {
-    return context_.rollback_revision != 0 &&
-           keys_.Get(SessionKey(id)).value_or(Overlay::Stored()).mod <= context_.rollback_revision;
+  absl::Status Expiry(int64_t id) {
+    bool has_nodes = false;
+    keys_.ForEach(EphemeralPrefix(id), [&has_nodes](std::string_view) {
+      has_nodes = true;
+      return false;
+    });
+    return has_nodes && keys_.Has(SessionKey(id)) ? ExpiryPendingError()
+                                                  : absl::NotFoundError("the session has expired");
   }
 
   std::optional<Session> LiveSession(int64_t id) {
@@ -248,6 +263,10 @@ absl::Status TreeInUseError() {
       "keel: the ZooKeeper tree has nodes already; --overwrite deletes them and ends all sessions");
 }
 
+absl::Status ExpiryPendingError() {
+  return absl::AbortedError("the session has expired, which its client learns once the ephemeral nodes are deleted");
+}
+
 Needs NeedsOfTree(Access access) {
   return {.who = Needs::Who::kKeyUser,
           .kind = access == Access::kRead ? Needs::Kind::kRead : Needs::Kind::kChange,
@@ -269,9 +288,10 @@ absl::StatusOr<std::string> Execute(const Command& command, const FamilyContext&
   return std::visit(Execution(context), command);
 }
 
-std::optional<FamilyRequest> EndIfExpired(Overlay& keys, const std::string& key) {
+std::optional<FamilyRequest> EndIfExpired(Overlay& keys, const std::string& key, int64_t rollback_revision) {
   const std::optional<Session> session = Load<Session>(keys, key);
-  if (!session.has_value() || SessionKey(session->id) != key || keys.Has(LeaseKey(session->id)) || !keys.Has(kHeadKey))
+  if (!session.has_value() || SessionKey(session->id) != key || !HasExpired(keys, session->id, rollback_revision) ||
+      !keys.Has(kHeadKey))
     return std::nullopt;
   return ToFamilyRequest(EndSession{session->id});
 }

@@ -62,6 +62,8 @@ void Conversation::Greet(const Frame& frame) {
             if (reply.ok()) return BeginSession(greeting, tree);
             // Expiry is final for a client, so a member that cannot tell gives no answer.
             if (!absl::IsNotFound(reply.status())) return Refuse(reply.status());
+            // A backup may have an earlier session of this client than the one that it resumes.
+            if (service_.HasRolledBackSession(tree)) return Refuse(ExpiryPendingError());
             Append(output_.tail(), Encode(0, 0, int64_t{0}, std::string(kPasswordBytes, '\0')) + flag);
             Drain();
           });

@@ -1,7 +1,9 @@
 #include "server/layers/zookeeper/port/service.h"
 
 #include "base/log.h"
+#include "server/layers/zookeeper/model/family.h"
 #include "server/layers/zookeeper/port/conversation.h"
+#include "server/store/undone.h"
 
 namespace keel::server::zookeeper {
 namespace {
@@ -113,6 +115,21 @@ void Service::Deliver(const News& news) {
 std::shared_ptr<Conversation> Service::Find(uint64_t number) const {
   const auto found = conversations_.find(number);
   return found == conversations_.end() ? nullptr : found->second;
+}
+
+bool Service::HasRolledBackSession(const TreeView& tree) {
+  const int64_t rollback = UndoneAt(store_, 0);
+  if (rollback == settled_rollback_) return false;
+  Overlay keys(tree.keys.get());
+  bool is_left = false;
+  const absl::Status read = tree.keys->ForEach(
+      kSessionPrefix, PrefixEnd(kSessionPrefix), [&](std::string_view key, const storage::KeyFacts& facts) {
+        is_left = facts.mod.revision.value() <= rollback && EndIfExpired(keys, std::string(key), rollback).has_value();
+        return !is_left;
+      });
+  if (is_left || !read.ok() || !keys.status().ok()) return true;
+  settled_rollback_ = rollback;
+  return false;
 }
 
 void Service::NoteRefusal(const std::string& client, const absl::Status& why) {

@@ -80,6 +80,8 @@ class Service {
   void ServeQueue(const TreeView& tree);
   void Deliver(const News& news);
   std::shared_ptr<Conversation> Find(uint64_t number) const;
+  // Returns true if a session from before the last restore or recovery has not been ended yet.
+  bool HasRolledBackSession(const TreeView& tree);
   // The protocol cannot tell a client why its connection is closed, so the log does.
   void NoteRefusal(const std::string& client, const absl::Status& why);
 
@@ -99,6 +101,7 @@ class Service {
   std::deque<uint64_t> queue_;  // The conversations with requests, in the order in which they will be served.
   std::set<uint64_t> queued_;   // The numbers in `queue_`.
   std::set<std::pair<absl::Time, uint64_t>> throttled_;  // The conversations that wait for a rate, and since when.
+  int64_t settled_rollback_ = 0;                         // No session is left from before this revision.
   absl::Time next_warning_ = absl::InfinitePast();
   std::atomic<bool> is_turn_requested_ = false;
   TreeFeed feed_{&store_, [this] { RequestTurn(); }};

@@ -152,7 +152,10 @@ absl::Status Replica::Open(Parts* parts) {
   }
   if (options_.has_tree) {
     namespace tree = server::zookeeper;
-    p.reaper.emplace(&*p.front, server::Reaper::Rules{tree::kSessionPrefix, tree::kTreePrefix, tree::EndIfExpired});
+    p.reaper.emplace(&*p.front, server::Reaper::Rules{tree::kSessionPrefix, tree::kTreePrefix,
+                                                      [](server::Overlay& keys, const std::string& key) {
+                                                        return tree::EndIfExpired(keys, key, /*rollback_revision=*/0);
+                                                      }});
     const server::zookeeper::Service::Host host{
         .post = [this](std::function<void()> work) { After(random_.Between(0, kMillisecond), std::move(work)); },
         .random = [this] { return static_cast<int64_t>(random_.Next()); },

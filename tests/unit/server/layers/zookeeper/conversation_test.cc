@@ -81,6 +81,19 @@ TEST_F(ConversationTest, ALateWriteOfTheFormerConnectionIsRefused) {
   EXPECT_EQ(CreateNode(2, "/late"), absl::OkStatus());
 }
 
+TEST_F(ConversationTest, AClientLearnsOfItsExpiryOnlyOnceItsNodesAreGone) {
+  ASSERT_EQ(Apply(Writes{.session = kSession,
+                         .connection = 1,
+                         .requests = {Encode(Op::kCreate, std::string("/lock"), Data(), UnpackAcl(""), 1)}}),
+            absl::OkStatus());
+  ASSERT_TRUE(Eventually([&] { return member_.leases().Find(member_.leases().Leases().front()).has_value(); }));
+  member_.clock().Advance(absl::Milliseconds(2 * kTimeoutMillis));
+  ASSERT_TRUE(Eventually([&] { return member_.store().Leases().empty(); }));
+  EXPECT_EQ(Attach(2, /*resumes=*/true), ExpiryPendingError());
+  ASSERT_EQ(Apply(EndSession{kSession}), absl::OkStatus());
+  EXPECT_EQ(Attach(2, /*resumes=*/true).code(), absl::StatusCode::kNotFound);
+}
+
 TEST_F(ConversationTest, ASessionResumesOnlyThroughTheLog) {
   member_.node().HoldProposals();
   Resume();
