@@ -76,13 +76,14 @@ absl::Status CheckIsAtRest(const std::string& source) {
   return absl::FailedPreconditionError(absl::StrCat("--drill: ", log.message(), ", which `cp -aL` makes"));
 }
 
-// Older data does not know the present ports of its cluster's members, nor a restored directory those of the member in
-// whose place it lies. Their notes do.
+// Older data does not know the present ports of its cluster's members, but their notes do. A restore may have changed
+// the cluster id, so any other member that still has its directory counts too.
 absl::Status CheckNotedPorts(const Config& config) {
   std::string noted = ReadVolumeNote(config).value_or(VolumeNote()).ports;
   const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);
   for (const VolumeNote& note : ReadAllVolumeNotes()) {
-    if (identity.has_value() && note.cluster_id == identity->cluster_id) noted += note.ports;
+    const bool is_fellow = identity.has_value() && note.cluster_id == identity->cluster_id;
+    if (is_fellow || storage::DataDir::HasIdentity(note.data_dir).value_or(true)) noted += note.ports;
   }
   joining::Record record;
   std::istringstream ports(noted);

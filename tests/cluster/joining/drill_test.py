@@ -50,6 +50,15 @@ class DrillTest(OutageCase):
         a.up(f"--listen-client-urls={a.url}", f"--advertise-client-urls={a.url}").stop()
         self.refuses(Server(self, "--drill", "--data-dir=older", f"--listen-client-urls={a.url}"), "an original member has that of")
 
+    def test_a_restored_backup_takes_no_port_of_a_stopped_member(self):
+        consul = f"--listen-consul-urls=http://127.0.0.1:{self.port()}"
+        (a,) = self.launch(*self.static(1, consul))
+        a.do("snapshot", "save", "backup")
+        must(KEELCTL, "snapshot", "restore", "backup", "--data-dir=restored", "--initial-cluster-token=drill")
+        a.stop()
+        for flag in consul, f"--listen-client-urls={a.url}":
+            self.refuses(Server(self, "--drill", "--data-dir=restored", flag), "an original member has that of")
+
     def test_no_directory_is_changed_whoever_has_run_on_it(self):
         a, _, _ = members = self.static(3, "--wal-dir={name}.wal")
         consul = f"http://127.0.0.1:{self.port()}"
