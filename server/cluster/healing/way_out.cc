@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/cluster/healing/restore_advice.h"
+#include "server/cluster/healing/rivals.h"
 #include "server/cluster/peer/ancestry.h"
 
 namespace keel::server {
@@ -388,7 +389,9 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
 
 }  // namespace
 
-std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file) {
+std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& whole_survey,
+                                 const std::string& token_file) {
+  const Survey survey = WithoutClones(own, whole_survey);
   const bool is_overtaken = std::ranges::any_of(survey.answers, [&](const joining::Standing& other) {
     return other.cluster_id() == own.cluster_id() && !HasSideYielded(other, survey) &&
            (other.has_leader() || absl::c_linear_search(other.former_foundings(), own.founding_id()));

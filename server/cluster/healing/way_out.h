@@ -30,6 +30,7 @@ struct WayOut {
 };
 
 // Returns nullopt if a member has a leader, or if `own` has no say. `token_file` is the value of --recover-file.
-std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& survey, const std::string& token_file);
+std::optional<WayOut> FindWayOut(const joining::Standing& own, const Survey& whole_survey,
+                                 const std::string& token_file);
 
 }  // namespace keel::server

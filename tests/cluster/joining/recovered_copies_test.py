@@ -22,6 +22,20 @@ class RecoveredCopiesTest(SidesCase):
         self.put(b)
         self.assertTrue(self.has(*self.launch(a)))
 
+    def test_doctor_names_the_step_while_a_forced_copy_writes_into_the_archive(self):
+        flags = "--archive-dir=archive", "--archive-interval=100ms"
+        members = self.launch(*self.static(3, *flags))
+        self.put(members[0])
+        self.wait(lambda: all("wrote a base" in member.log() for member in members))
+        kill(*members)
+        clone = self.forced_copy(members[2])
+        clone.set(*flags)
+        self.put(self.launch(clone)[0], "rehearsal")
+        self.wait(lambda: clone.metric("keel_archive_lag_seconds") == 0)
+        for member in members:
+            member.launch()
+        self.advice("only a rehearsal.*stop that, and start the members once without --archive-dir", *members)
+
     def test_members_that_have_met_a_recovered_copy_go_on_once_its_original_answers(self):
         for kind, is_copy_off in ("static", False), ("static", True), ("joining", False), ("joining", True):
             a, b, c = self.launch(*(self.static(3) if kind == "static" else self.members(3, *QUICK)))
