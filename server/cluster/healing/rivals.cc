@@ -177,6 +177,11 @@ bool HasVoidRecovery(const joining::Standing& member, const Fellows& side) {
          IsVoid(AsHeir(member), side);
 }
 
+bool HasNoWriteBeyond(const joining::Standing& member, const joining::Standing& other) {
+  return member.written_index() != 0 &&
+         AgreeUpTo(WithinAncestry(member.written_index(), member), member.ancestry(), other.ancestry());
+}
+
 bool IsIdleBehind(const Fellows& side, const Fellows& other) {
   const joining::Standing& member = *side.all().front();
   const joining::Standing* const holder = other.Newest(HasState);
@@ -192,10 +197,8 @@ bool IsIdleBehind(const Fellows& side, const Fellows& other) {
     const auto agrees = [&](uint64_t index) { return AgreeUpTo(index, each->ancestry(), holder->ancestry()); };
     const bool has_consent = each->rollback_index() != 0 && !each->rollback_is_unasked();
     if (each->waits()) return true;
-    if (each->written_index() == 0) return false;
-    const uint64_t written = WithinAncestry(each->written_index(), *each);
-    return written < earlier_index && agrees(written) && !agrees(earlier_index) &&
-           (!has_consent || agrees(each->rollback_index()));
+    return HasNoWriteBeyond(*each, *holder) && WithinAncestry(each->written_index(), *each) < earlier_index &&
+           !agrees(earlier_index) && (!has_consent || agrees(each->rollback_index()));
   };
   const auto is_linked = [&member](const joining::Standing* each) {
     return Claims(member, *each) || HasGrownFrom(*each, member);

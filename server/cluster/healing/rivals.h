@@ -43,6 +43,9 @@ bool IsVoid(const joining::DoubtfulHeir& heir, const Fellows& side);
 // Returns true if `member` is such an heir.
 bool HasVoidRecovery(const joining::Standing& member, const Fellows& side);
 
+// Returns true if `other` has committed the last entry of `member` that may be a client's write.
+bool HasNoWriteBeyond(const joining::Standing& member, const joining::Standing& other);
+
 // Returns true if `side` runs, has begun to serve without entries that `other` had committed by then, and has had
 // neither a client's write nor an operator's consent since. Such a side gives stale answers, and loses nothing by
 // stopping. It must also count on a member of `other`, or `other` must have grown from it and still count on it. That

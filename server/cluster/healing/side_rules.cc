@@ -131,12 +131,20 @@ class SideRules : private Findings {
             ? "stop this side, and add its members there with empty directories"
             : absl::StrCat("restart ", own_.name(), " with --accept-data-loss=", token, " to give its entries up",
                            own_.recover_file().empty() ? "" : "; its --recover-file takes that token too");
+    const std::string keep =
+        absl::StrCat("stop the side of ", winner.name(), " at ", absl::StrJoin(winner.peer_urls(), ","),
+                     ", move its directories away, and ask again");
+    const auto has_no_own_write = [&winner](const Standing* member) { return HasNoWriteBeyond(*member, winner); };
+    const std::string choice =
+        absl::c_all_of(fellows_.all(), has_no_own_write)
+            ? absl::StrCat(", and the members that answer on this side show no write of a client that ", winner.name(),
+                           " lacks", kChooseSide, give_up, "; only if the other side is a rehearsal, ", keep)
+            : absl::StrCat(kChooseSide, keep, ", or ", give_up);
     return AsYielded(
         {kWait,
          absl::StrCat(why, "; ", longer, " has the longer log",
                       HasReplaced(own_, winner) ? ", and a recovery of this side has given the other one up" : "",
-                      kChooseSide, "stop the side of ", winner.name(), " at ", absl::StrJoin(winner.peer_urls(), ","),
-                      ", move its directories away, and ask again, or ", give_up)},
+                      choice)},
         winner);
   }
   // A member that wakes from a pause believes in its leader for a while.

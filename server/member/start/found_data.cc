@@ -17,6 +17,7 @@
 #include "server/member/start/archive_reach.h"
 #include "server/member/start/earlier_starts.h"
 #include "server/member/start/last_place.h"
+#include "server/member/start/last_write.h"
 #include "server/member/start/lost_identity.h"
 #include "server/member/start/mount_table.h"
 #include "server/member/start/other_paths.h"
@@ -417,6 +418,8 @@ absl::Status FoundData::Describe(const std::optional<VolumeNote>& note) {
   *own.mutable_ancestry() = MergeAncestries(
       own.ancestry(),
       AncestryOnDisk(log, own.log() == Standing::SOUND, store != nullptr ? PositionOf(*store) : log.start));
+  if (seeks_last_write_ && own.log() == Standing::SOUND)
+    own.set_written_index(FindLastWrite(*member_->data_dir, raft::Index(own.last_index())).value());
   own.set_synced_index(log_->synced.value());
   own.set_spooled_index(FindSpooledIndex(config_.data_dir));
   if (own.state() != Standing::SOUND || own.log() != Standing::SOUND)

@@ -42,6 +42,9 @@ class FoundData {
   // The next Look() takes a log or a state on another volume for an older or a missing one.
   void PassOverExchange() { replaces_parts_ = true; }
 
+  // Each further Look() finds the Standing.written_index of a sound log. That costs a read of its end.
+  void SeekLastWrite() { seeks_last_write_ = true; }
+
   absl::Status ReplaceState(const std::string& checkpoint);
   absl::Status Leave();
   absl::Status TakeSeat();  // REQUIRES: the directory is a drill's copy, and has a state.
@@ -90,6 +93,7 @@ class FoundData {
   Situation found_;
   StartDamage handled_;
   bool has_found_room_ = false;
+  bool seeks_last_write_ = false;
   bool has_older_state_ = false;  // These two are as in FoundOnVolumes.
   bool replaces_parts_ = false;
 };

@@ -126,6 +126,7 @@ class Lobby {
       next_look_ = absl::InfinitePast();
       return absl::OkStatus();
     }
+    if (!Fellows(situation.own, survey).forked().empty()) data_.SeekLastWrite();
     if (HolderOfOtherData(situation.own, survey) != nullptr) other_data_at_ = situation.waited;
     situation.other_data_at = other_data_at_;
     Decision decision = Decide(situation, survey);

@@ -95,7 +95,10 @@ class StaleSidesTest(SidesCase):
         kill(*added)
         self.assertFalse(self.has(*self.launch(founder)))
         self.assertTrue(self.has(self.launch(*added)[0]))
-        self.says(founder, "choose the side to keep")
+        token = self.advice(r"no write of a client that \S+ lacks; choose[^:]*: restart \S+ with (--accept-data-loss=\S+)", founder, *added)[1]
+        founder.stop()
+        founder.set(token)
+        self.assertTrue(self.has(*self.launch(founder)))
 
     def test_a_side_that_has_stopped_takes_no_copy_of_its_rival_for_that_rival(self):
         retired, moved = self.move_a_majority()
@@ -106,6 +109,7 @@ class StaleSidesTest(SidesCase):
             member.resume()
         for member in retired:
             self.says(member, "choose the side to keep")
+        self.assertNotIn("no write of a client", retired[0].log())
         kill(*moved)
         self.advice(r"(?s)has stopped for another side.*bring back the members that were seen.*--recover=", *retired)
         self.assertTrue(self.has(self.launch(*moved)[0]))

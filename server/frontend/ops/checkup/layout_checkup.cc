@@ -285,14 +285,15 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
                         "\"Two sides\"); this finding ends up to 30 s later"});
   }
   if (const std::string id = RefusedMemberOf(facts); !id.empty()) {
-    findings.push_back({Severity::kProblem, "clusters",
-                        absl::StrCat("member ", id,
-                                     " was refused, because its data is from another founding, restore or recovery; it "
-                                     "may hold writes that this cluster lacks"),
-                        "keep its data directory until you have chosen a side; --drill serves a copy. To keep this "
-                        "cluster, stop that member, and replace it if it is still listed; to keep its data, stop the "
-                        "others, start it and "
-                        "ask again (docs/outage.md, \"Two sides\")"});
+    findings.push_back(
+        {Severity::kProblem, "clusters",
+         absl::StrCat("member ", id,
+                      " was refused, because its data is from another founding, restore or recovery; it "
+                      "may hold writes that this cluster lacks, and so may others that have served with it"),
+         "keep its data directory until you have chosen a side; --drill serves a copy. To keep this "
+         "cluster, stop that member, and replace it if it is still listed; to keep its data, stop the "
+         "others, start it and "
+         "ask again (docs/outage.md, \"Two sides\")"});
   }
   for (const MemberFacts& member : facts.members) {
     if (!member.metrics.ok() || member.metrics->Sum("keel_former_data_directories") == 0) continue;
