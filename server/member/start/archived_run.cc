@@ -219,7 +219,11 @@ void ArchivedRun::Compare(const joining::Record& record, const Bootstrapped& dat
   };
   uint64_t reached = look(absl::StrCat("successor/", given_up_id), find);
   if (reached == 0) {
-    const LastRun run{.held = held, .last_term = own.last_term(), .spool = SpoolDir(config_), .alive = started};
+    const LastRun run{.held = held,
+                      .last_term = own.last_term(),
+                      .ancestry = own.ancestry(),
+                      .spool = SpoolDir(config_),
+                      .alive = started};
     reached = look("copy", [place, run, is_alone = IsOnlyVoter(own)] {
       const int64_t revision = FindLaterCopy(place, run, absl::Now());
       return revision == 0 && is_alone ? FindFollowerOfCopy(place, run) : revision;

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <optional>
 #include <vector>
+#include "server/cluster/peer/ancestry.h"
 #include "server/upkeep/archive/file_facts.h"
 #include "server/upkeep/archive/own_files.h"
 
@@ -35,11 +36,20 @@ std::optional<archive::ArchiveFile> ReadLatest(const archive::Location& place,
   return latest;
 }
 
-// The directory may itself be the copy, of one that has run on without a further entry. Its log then has all of theirs.
+// Both sides of a fork may have used the term, but not with the same process as its leader.
+bool HoldsEndOf(const archive::ArchiveFile* file, const LastRun& run) {
+  const joining::Ancestry::Term* const committed = FindTermAt(run.ancestry, EndIndex(file));
+  return EndTerm(file) == (committed != nullptr ? committed->term() : run.last_term) &&
+         !RulesOut(run.ancestry, {raft::Term(EndTerm(file)), raft::Index(EndIndex(file))}, file->header.leader_process,
+                   EndTime(file));
+}
+
+// The directory may itself be the copy: of one that has run on without a further entry, or beside its current
+// --wal-dir. Its log then has all of theirs.
 bool IsOwnFuture(const archive::ArchiveFile* first, const archive::ArchiveFile* last, const LastRun& run) {
   if (first->name.sequence <= run.held.sequence || EndIndex(last) > run.held.last_index) return false;
   const bool has_no_election = !first->is_base() && first->header.first.position.term == EndTerm(last);
-  return has_no_election || (EndIndex(last) == run.held.last_index && EndTerm(last) == run.last_term);
+  return has_no_election || HoldsEndOf(last, run);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 #include "absl/time/time.h"
+#include "proto/joining.pb.h"
 #include "server/upkeep/archive/format.h"
 #include "server/upkeep/archive/location.h"
 
@@ -14,6 +15,7 @@ namespace keel::server {
 struct LastRun {
   archive::FileName held;  // It has the directory's last sequence number, and the last entry of its log.
   uint64_t last_term = 0;
+  joining::Ancestry ancestry;
   std::string spool;  // The files in there have not reached the archive.
   absl::Time alive;   // The directory was in use at least until then.
 };

@@ -8,7 +8,7 @@ import pathlib
 import re
 import shutil
 
-from harness import KEELCTL, Server, b64, eventually, must, notes_of, remove_note, write
+from harness import KEELCTL, Server, b64, eventually, must, notes_of, remove_note, run, write
 from members import listed, lose
 from outage_test import (
     QUICK,
@@ -448,6 +448,27 @@ class OlderCopiesTest(OutageCase):
             self.put_everywhere("kept", *self.launch(*members))
             self.assertTrue(self.has(members[-1], "start 2"))
             kill(*members)
+
+    def test_a_current_log_shows_that_the_later_files_of_the_archive_are_its_own(self):
+        for size in 1, 3:
+            members = self.launch(*self.static(size, "--wal-dir={name}.wal", f"--archive-dir=archive{size}", "--archive-interval=1h"))
+            last = members[-1]
+            self.wait(lambda last=last: "wrote a base" in last.log())
+            for start in range(2):
+                for member in members:
+                    member.stop()
+                if start == 0:
+                    must("cp", "-a", last.name, last.name + ".copy")
+                self.put_everywhere(f"start {start}", *self.launch(*members))
+            # A start archives its first entries at once. The log must go beyond those.
+            self.wait(lambda last=last: not 0 < last.metric("keel_archive_lag_seconds") < 2)
+            self.put_everywhere("kept", *members)
+            kill(*members)
+            put_back(last)
+            self.assertTrue(self.has(self.launch(*members)[-1]))
+            for member in members:
+                member.stop()
+            self.assertNotIn("contested", run(KEELCTL, "archive", "status", f"archive{size}").text)
 
     def test_a_directory_that_never_served_makes_no_copy_of_the_latest_one(self):
         a, b, c = self.launch(*self.static(3))
