@@ -47,14 +47,20 @@ bool NotedHash::Matches(uint64_t hash) const { return DigestOfHash(hash, key) ==
 
 std::vector<NotedHash> ReadHashFile(const std::string& log_dir, const storage::Keyring& keys) {
   const std::string bytes = ReadSmallFile(log_dir + "/" + kHashFileName).value_or("");
+  std::vector<const storage::MasterKey*> candidates = {nullptr, CurrentKeyOf(&keys)};
+  for (const storage::MasterKey& key : keys.old) candidates.push_back(&key);
   std::vector<NotedHash> hashes;
   for (size_t at = 0; at + kHashRecordBytes <= bytes.size(); at += kHashRecordBytes) {
     const std::string record = bytes.substr(at, kHashRecordBytes);
     NotedHash noted{.entry = {raft::Term(ReadLittleEndian64(record.data() + kHashFieldBytes)),
                               raft::Index(ReadLittleEndian64(record.data()))},
                     .digest = record.substr(2 * kHashFieldBytes, kHashFieldBytes)};
-    if (EncodeHashRecord(noted) != record) noted.key = CurrentKeyOf(&keys);
-    if (EncodeHashRecord(noted) == record) hashes.push_back(std::move(noted));
+    for (const storage::MasterKey* const key : candidates) {
+      noted.key = key;
+      if (EncodeHashRecord(noted) != record) continue;
+      hashes.push_back(noted);
+      break;
+    }
   }
   std::ranges::sort(hashes, std::greater(), [](const NotedHash& each) { return each.entry.index; });
   return hashes;

@@ -26,7 +26,7 @@ struct NotedHash {
   bool Matches(uint64_t hash) const;
 };
 
-// Returns the records by descending index, without those that are damaged or of another key. `keys` outlives them.
+// Returns the records by descending index, without those that are damaged or of an unknown key. `keys` outlives them.
 std::vector<NotedHash> ReadHashFile(const std::string& log_dir, const storage::Keyring& keys);
 
 // It never syncs, because a restore reports that a hash is missing. Not thread-safe.

@@ -202,6 +202,9 @@ class WithLogTest(OutageCase):
         self.assertIn("is not an empty directory", restore(first, "snapshot", "restore", "backup", key, "--wal-dir=wal", log="wal"))
         self.assertIn("replayed the log", restore(first, "snapshot", "restore", "backup", key, "--wal-dir=new", log="wal"))
         self.assertIn("is not an empty directory", restore(second, "snapshot", "restore", "backup", "--wal-dir=new", log=""))
+        write("new key", b64(os.urandom(32)))
+        keys = "--encryption-key-file=new key", "--encryption-old-key-file=key"
+        self.assertIn("replayed the log", restore(self.static(1)[0], "snapshot", "restore", "backup", *keys, log="wal"))
         self.assertIn("replayed the log", restore(second, "restore", "--from=archive", key, log="wal"))
         for member in self.launch(first, second):
             self.assertEqual((self.has(member, "early"), self.has(member)), (True, True))
