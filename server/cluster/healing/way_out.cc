@@ -253,7 +253,10 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
       spooler->spooled_index() > held) {
     absl::StrAppend(&way->advice, "copy archive/*.piece from the data directory of ", spooler->name(),
                     " into the archive, because those files reach entry ", spooler->spooled_index(),
-                    ", and ask again. Only if that does not help, ");
+                    ", and ask again. If ", spooler->name(),
+                    " encrypts its files, the members cannot read them there, so restore that archive right away ",
+                    kRestoreSection, ", with the key of ", spooler->name(),
+                    " as an --encryption-old-key-file if it is another one. Only if that does not help, ");
   }
   if (const joining::Standing* const sharer = fellows.Newest(HasContestedSides); sharer != nullptr) {
     absl::StrAppend(&way->advice, "look at the two sides in `keelctl archive status` for the --archive-dir of ",
@@ -309,7 +312,7 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
     }
     absl::StrAppend(&way->advice,
                     ". First copy any archive/*.piece of the data directories into the archive; if they are encrypted, "
-                    "only those of the member whose key the restore has");
+                    "give the restore their keys with --encryption-old-key-file");
     if (best != nullptr) {
       absl::StrAppend(&way->advice,
                       ". If files are damaged, the restore says how far it can go. Only if the archive is unusable, or "

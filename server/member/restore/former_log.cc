@@ -60,7 +60,8 @@ absl::Status CheckMayGoTogether(const FormerLog& one, const FormerLog& other) {
     if (!log->founding_id.has_value())
       return UnusableLog(*log,
                          "is no member's data directory; only those can be joined to another log. If the source is a "
-                         "member's directory, name its folder state instead");
+                         "member's directory, name its folder state instead. If only the --wal-dirs are left, restore "
+                         "with each one alone, and keep the result that reaches the latest entry");
   }
   if (one.founding_id != other.founding_id || !MayHaveForked(one.ancestry, other.ancestry)) return absl::OkStatus();
   return UnusableLog(other, absl::StrCat("is of another side of a fork than ", one.given, "; leave one of them out"));
