@@ -8,7 +8,17 @@ import pathlib
 import re
 import shutil
 
-from harness import KEELCTL, Server, b64, eventually, must, notes_of, remove_note, run, write
+from harness import (
+    KEELCTL,
+    Server,
+    b64,
+    eventually,
+    must,
+    notes_of,
+    remove_note,
+    run,
+    write,
+)
 from members import listed, lose
 from outage_test import (
     QUICK,
