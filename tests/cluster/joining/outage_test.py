@@ -49,9 +49,9 @@ def accept_any_loss(archive="archive"):
     return run(KEELCTL, "archive", "accept-loss", archive).returncode == 0
 
 
-def prune_with_consent(archive="archive"):
+def prune_with_consent(archive="archive", retention="1ms"):
     """Returns the output of the first prune that no loss holds back."""
-    while (done := run(KEELCTL, "archive", "prune", archive, "--retention=1ms")).returncode != 0:
+    while (done := run(KEELCTL, "archive", "prune", archive, f"--retention={retention}")).returncode != 0:
         assert accept_any_loss(archive), done.text
     return done.text
 

@@ -190,7 +190,7 @@ class TwoSidesTest(SidesCase):
         self.put(clone, "other side")
         clone.stop()
         # An original that has run beside the copy may have noted that copy's entries as lost.
-        self.wait(lambda: prune_with_consent() and len(glob.glob("archive/*.base")) == 1)
+        self.wait(lambda: prune_with_consent(retention="1s") and len(glob.glob("archive/*.base")) == 1)
 
     def test_a_member_does_not_take_the_base_of_its_copy_for_its_own(self):
         original, clone = self.start_copies_of_a_paused_member(1, "--archive-interval=200ms")

@@ -7,7 +7,7 @@ import itertools
 import json
 import os
 
-from harness import b64, write
+from harness import b64, eventually, write
 from protocols import wire
 
 _versions = itertools.count(1)
@@ -142,7 +142,9 @@ class Ephemeral(Znode):
         member.session(of=self.client).must(wire.CLOSE)
 
     def beat(self, member):
-        with contextlib.closing(member.session(of=self.client, timeout=280_000)) as resumed:
+        # An expired session gets no answer until its nodes are deleted.
+        resumed = eventually(lambda: member.session(of=self.client, timeout=280_000), ignoring=[ConnectionError])
+        with contextlib.closing(resumed):
             return resumed.timeout > 0 and not resumed.is_closed()
 
 
