@@ -34,9 +34,10 @@ absl::StatusOr<std::unique_ptr<LogClaim>> LogClaim::Take(const std::string& dir,
   const auto mark = std::ranges::find_if(names, [](const std::string& name) { return name.starts_with(kOwnerPrefix); });
   const bool has_segments = std::ranges::any_of(names, [](const std::string& name) { return name.ends_with(".log"); });
   if (!has_segments || mark == names.end() || std::ranges::binary_search(names, OwnerMark(directory_id))) return claim;
-  return absl::UnavailableError(absl::StrCat("the log in ", dir, " belongs to another member (", *mark,
-                                             "); mount this member's own volume, which has the file ",
-                                             OwnerMark(directory_id)));
+  return absl::UnavailableError(
+      absl::StrCat("the log in ", dir, " belongs to another member (", *mark,
+                   "); mount this member's own volume, which has the file ", OwnerMark(directory_id),
+                   ". If the member was replaced, its data directory may be the one from before"));
 }
 
 bool LogClaim::IsMarked(const std::string& dir, uint64_t directory_id) {

@@ -174,6 +174,7 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
     LimitToken(&*way);
     if (!is_in_order) way->advice += remark;
     labels = {{"member", way->member.name()},
+              {"cluster", absl::StrCat(absl::Hex(situation.own.cluster_id()))},
               {"file", config_.recover_file},
               {"term", absl::StrCat(way->member.last_term())},
               {"index", absl::StrCat(way->member.last_index())},

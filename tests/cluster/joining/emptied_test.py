@@ -320,7 +320,7 @@ class ArchivesTest(OutageCase):
         reached = int(new.call("kv/put", key=b64("later"))["header"]["revision"])
         new.stop()
         old.launch()
-        self.advice("what to do: if only a rehearsal .* start the members once without --archive-dir", old)
+        self.advice("what to do: if only a rehearsal.* start the members once without --archive-dir", old)
         restart(old, self.advice(r"has left \S+ behind(?s:.*)restore the --archive-dir .*(--recover=\S+)", old)[1])
         self.ready(old)
         self.put(old)

@@ -294,6 +294,27 @@ class TwoSidesTest(SidesCase):
         self.refuses(c, "two clusters")
         self.advice("(?s)takes no part.*may hold writes that this cluster lacks", a, b)
 
+    def test_doctor_names_the_step_for_a_majority_that_waits_beside_a_mistaken_restore(self):
+        a, b, c = members = self.launch(*self.static(3, "--archive-dir=archive", "--archive-interval=100ms"))
+        self.put(a, "saved")
+        a.do("snapshot", "save", "backup")
+        self.put(a)
+        self.wait(lambda: all("wrote a base" in member.log() for member in members))
+        kill(b, c)
+        lose(a)
+        a.set(f"--initial-cluster={a.name}={a.peer_url}")
+        restore(a)
+        self.wait(lambda: "wrote a base" in a.log()[a.log_start :])
+        self.put(a, "other side")
+        self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
+        for member in b, c:
+            member.launch()
+        self.advice("a mistaken restore.*stop that, and start the members once without --archive-dir", *members)
+        kill(*members)
+        for member in b, c:
+            member.set("--archive-dir=")
+        self.assertTrue(self.has(self.launch(b, c)[0]))
+
     def test_doctor_prefers_a_restore_to_the_lagging_member_that_it_has_left_out(self):
         a, b, c = members = self.launch(*self.static(3))
         c.stop()

@@ -98,6 +98,21 @@ std::set<std::string> DropAdviceOfRemoved(std::vector<MetricsPage::Labels>* advi
   return removed;
 }
 
+// Returns true if most members of another cluster ask for a way out, as beside one that was restored by mistake.
+bool ServesBesideWaitingMajority(const MemberFacts& serving, const ClusterFacts& facts) {
+  if (!serving.status.ok()) return false;
+  const std::string own = absl::StrCat(absl::Hex(serving.status->header.cluster_id));
+  std::map<std::string, size_t> waiting;  // By cluster.
+  for (const auto* const list : {&facts.members, &facts.other_endpoints}) {
+    for (const MemberFacts& member : *list) {
+      MetricsPage::Labels advice = InfoOf(member, "keel_recovery_info");
+      const std::string& cluster = advice["cluster"];
+      if (!cluster.empty() && cluster != own && 2 * ++waiting[cluster] > NamesIn(advice["listed"]).size()) return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 std::string WhyWaiting(const MemberFacts& member) { return InfoOf(member, "keel_member_waiting_info")["reason"]; }
@@ -179,7 +194,9 @@ std::vector<Finding> ExamineRecovery(const ClusterFacts& facts) {
   for (const auto* const list : {&facts.members, &facts.other_endpoints}) {
     for (const MemberFacts& member : *list) {
       // A member that is merely cut off must not talk the operator into a recovery.
-      if (member.metrics.ok() && member.metrics->Sum("etcd_server_has_leader") > 0) return {};
+      if (member.metrics.ok() && member.metrics->Sum("etcd_server_has_leader") > 0 &&
+          !ServesBesideWaitingMajority(member, facts))
+        return {};
       const MetricsPage::Labels& advice = advices.emplace_back(InfoOf(member, "keel_recovery_info"));
       if (advice.empty() && absl::StrContains(WhyWaiting(member), "cannot use its files")) unweighed = Named(member);
     }
