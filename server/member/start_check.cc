@@ -227,7 +227,9 @@ absl::Status CheckDrillsLogOutputs(Config config) {
   config.log_outputs.push_back(config.audit_log);
   for (const std::string& output : config.log_outputs) {
     if (output.empty() || IsStandardStream(output)) continue;
-    if (RealDir(output).starts_with(RealDir(config.data_dir))) {
+    // The log and the state may be links to other volumes.
+    const auto is_in = [&](const char* part) { return RealDir(output).starts_with(RealDir(config.data_dir + part)); };
+    if (is_in("") || is_in("/log") || is_in("/state")) {
       return absl::FailedPreconditionError(
           absl::StrCat("--drill only reads --data-dir, but is to log into ", output, "; choose a file elsewhere"));
     }

@@ -80,7 +80,7 @@ class DrillTest(OutageCase):
         self.assertIn("an original member has that of", run(*check.argv(), "--check").text)
         self.assertIn("needs a new --audit-log", self.refusal(a.name, f"--audit-log={a.name}.log"))
         os.symlink(f"{a.name}/keel.log", "link")
-        for flag in f"--log-outputs={a.name}/keel.log", f"--audit-log={a.name}/keel.log", "--log-outputs=link":
+        for flag in f"--log-outputs={a.name}/keel.log", f"--audit-log={a.name}/keel.log", "--log-outputs=link", f"--log-outputs={a.name}.wal/keel.log":
             self.assertIn("only reads --data-dir", self.refusal(a.name, flag))
         self.assertFalse(os.path.exists(f"{a.name}/keel.log"))
         write("settings", "".join(f"{name}: {value}\n" for name, value in a.settings.items()))
