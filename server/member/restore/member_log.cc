@@ -231,10 +231,10 @@ absl::Status WhyLogAddsNothing(const ReadLog& newest, raft::EntryId applied) {
   if (newest.runs.empty()) {
     return UnusableLog(
         *newest.source,
-        absl::StrCat(
-            "has no entry after ", applied.index.value(),
-            ". If its member has only lagged, leave the flag out for all members. After a recovery or a start on "
-            "older copies it may have other writes, which an earlier backup keeps"));
+        absl::StrCat("has no entry after ", applied.index.value(),
+                     ". If its member has only lagged, try the logs of the other members, and leave the flag out for "
+                     "all members only if none has a later entry. After a recovery or a start on "
+                     "older copies it may have other writes, which an earlier backup keeps"));
   }
   if (newest.salvage.resumes_after <= applied.index) {
     return UnusableLog(*newest.source,
