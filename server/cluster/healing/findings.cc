@@ -56,6 +56,8 @@ std::string Findings::Objection() const {
   });
   if (flags_.Accept(own_.loss_token()) && kept->last_index() < flags_.promised_index)
     return absl::StrCat("it was to keep entry ", flags_.promised_index, ", which no voter that answers has");
+  if (!IsForced() && flags_.archived_index.has_value() && fellows_.ArchivedBeyond(*kept) > *flags_.archived_index)
+    return "the archive has later writes than its advice has named";
   const Standing* const newer =
       fellows_.Newest([kept](const Standing& other) { return HasToken(other) && LogEnd(other) > LogEnd(*kept); });
   if (newer != nullptr) return newer->name() + " holds later writes";

@@ -300,6 +300,11 @@ const Standing& Fellows::BestArchivist() const {
   });
 }
 
+uint64_t Fellows::ArchivedBeyond(const Standing& kept) const {
+  if (const uint64_t archived = BestArchivist().archived_index(); archived > LastValidIndex(kept)) return archived;
+  return std::ranges::any_of(Archivists(), &Standing::archive_has_later_history) ? 1 : 0;
+}
+
 const Standing* Fellows::Newest(Test test) const {
   const auto rank = [](const Standing& member) {
     return std::tuple(LogEnd(member), IsVoter(member), CanVote(member), member.state() == Standing::SOUND,

@@ -116,6 +116,9 @@ class Fellows {
   // These are all() and the empty processes, which may have the cluster's archive too.
   std::vector<const joining::Standing*> Archivists() const;
   const joining::Standing& BestArchivist() const;  // Its archive reaches furthest.
+  // Returns the last archived entry if the log of `kept` lacks it. Otherwise returns 1 if an archive has a later
+  // history, whose entries cannot be compared, and else zero.
+  uint64_t ArchivedBeyond(const joining::Standing& kept) const;
   // Returns the member with the newest log among those that pass `test`, or null. A sound voter wins a tie.
   const joining::Standing* Newest(Test test) const;
   // Returns true if the members that pass `votes` would elect `candidate`.

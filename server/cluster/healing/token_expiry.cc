@@ -1,14 +1,27 @@
 #include "server/cluster/healing/token_expiry.h"
 
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 
 namespace keel::server {
 namespace {
 
 constexpr absl::Duration kTokenPeriod = absl::Minutes(15);
+constexpr char kArchivedMark[] = "-a";
 
 // These texts sort like their times.
 std::string ExpiryText(absl::Time time) { return absl::FormatTime("-%E4Y%m%d%H%M", time, absl::UTCTimeZone()); }
+
+// Removes the token's last part if that is `mark` and a number, and returns the number or zero.
+uint64_t TakeIndex(const std::string& mark, std::string* token) {
+  const size_t last = token->rfind('-');
+  uint64_t index = 0;
+  if (last == token->find('-') || token->compare(last, mark.size(), mark) != 0 ||
+      !absl::SimpleAtoi(token->substr(last + mark.size()), &index))
+    return 0;
+  token->resize(last);
+  return index;
+}
 
 }  // namespace
 
@@ -24,12 +37,12 @@ std::string UnlessExpired(const std::string& token, absl::Time now) {
   return ExpiryText(now) < expiry && expiry <= ExpiryText(now + 4 * kTokenPeriod) ? token.substr(0, last) : "";
 }
 
-uint64_t TakePromisedIndex(std::string* token) {
-  const size_t last = token->rfind('-');
-  uint64_t index = 0;
-  if (last == token->find('-') || !absl::SimpleAtoi(token->substr(last + 1), &index)) return 0;
-  token->resize(last);
-  return index;
+uint64_t TakePromisedIndex(std::string* token) { return TakeIndex("-", token); }
+
+std::string WithArchivedIndex(const std::string& token, uint64_t index) {
+  return index == 0 ? token : absl::StrCat(token, kArchivedMark, index);
 }
+
+uint64_t TakeArchivedIndex(std::string* token) { return TakeIndex(kArchivedMark, token); }
 
 }  // namespace keel::server

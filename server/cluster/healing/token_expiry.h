@@ -19,4 +19,9 @@ std::string UnlessExpired(const std::string& token, absl::Time now);
 // This removes that part from a token without an expiry, and returns the entry or zero.
 uint64_t TakePromisedIndex(std::string* token);
 
+// A token also names the Fellows::ArchivedBeyond() that its advice has given up, as in 4e-e93067c6-a172. That part is
+// the last one before the expiry, and is left out for zero. The second function removes it, and returns the entry.
+std::string WithArchivedIndex(const std::string& token, uint64_t index);
+uint64_t TakeArchivedIndex(std::string* token);
+
 }  // namespace keel::server

@@ -37,8 +37,14 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
       std::ranges::replace(absent, other.name(), other.name() + " at " + absl::StrJoin(namesake->peer_urls(), ","));
       continue;
     }
-    if (std::erase(absent, other.name()) > 0 && !other.has_yielded() && !other.has_former_data())
-      remedies.push_back("start " + other.name() + " on its latest directory");
+    // A state from before the first flush lists its members without names.
+    const size_t places = std::erase(absent, other.name()) + std::erase(absent, absl::StrJoin(other.peer_urls(), ","));
+    if (places == 0 || other.has_yielded() || other.has_former_data()) continue;
+    const bool is_successor = other.has_leader() && fellows.Newest(&joining::Standing::is_superseded) != nullptr;
+    remedies.push_back(is_successor
+                           ? "give these members' data up, and add them with empty directories to the cluster of " +
+                                 other.name()
+                           : "start " + other.name() + " on its latest directory");
   }
   if (!absent.empty())
     remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", "), " with the latest data"));
@@ -172,6 +178,7 @@ void ChooseMember(const joining::Standing& best, const Fellows& fellows, WayOut*
     if (voter != nullptr && !fellows.CouldPassOver(best, *voter)) chosen = voter;
   }
   way->member = *chosen;
+  way->archived_index = fellows.ArchivedBeyond(best);
   if (chosen != &best || best.has_borrowed()) way->promised_index = best.last_index();
   way->step = CanAcceptLoss(*chosen) ? WayOut::Step::kAcceptLoss : WayOut::Step::kRecover;
   way->token = CanAcceptLoss(*chosen) ? chosen->loss_token() : chosen->recovery_token();

@@ -43,8 +43,8 @@ ArchiveQuestion QuestionFor(const Fellows& fellows) {
 void LimitToken(WayOut* way) {
   const std::string& token = CanAcceptLoss(way->member) ? way->member.loss_token() : way->member.recovery_token();
   if (token.empty() || IsOlderVersion(way->member)) return;
-  const std::string limited =
-      WithExpiry(way->promised_index == 0 ? token : absl::StrCat(token, "-", way->promised_index), absl::Now());
+  const std::string promised = way->promised_index == 0 ? token : absl::StrCat(token, "-", way->promised_index);
+  const std::string limited = WithExpiry(WithArchivedIndex(promised, way->archived_index), absl::Now());
   for (std::string* const text : {&way->token, &way->advice}) absl::StrReplaceAll({{token, limited}}, text);
 }
 
@@ -109,8 +109,8 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
                       .expects_cluster = config_.initial_cluster_state == InitialClusterState::kExisting,
                       .forces = config_.force_new_cluster,
                       .drills = config_.drill,
-                      .recover = UnlessExpired(ReadRecoveryToken(config_), absl::Now()),
-                      .accept_data_loss = UnlessExpired(config_.accept_data_loss, absl::Now()),
+                      .recover = ReadRecoveryToken(config_),
+                      .accept_data_loss = config_.accept_data_loss,
                       .cluster_id = ids.cluster_id,
                       .member_id = ids.self.value_or(0),
                       .forms_empty = forms_empty_,
@@ -120,8 +120,13 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
       absl::StrCat(flags.joins ? absl::StrJoin(config_.join, ",") : FormatInitialCluster(config_.initial_cluster), " ",
                    situation->own.peer_urls(0));
   for (std::string* const token : {&flags.recover, &flags.accept_data_loss}) {
-    if (const uint64_t index = TakePromisedIndex(token); *token == situation->own.loss_token())
-      flags.promised_index = index;
+    const std::string given = std::exchange(*token, UnlessExpired(*token, situation->time));
+    const uint64_t archived = TakeArchivedIndex(token);
+    const uint64_t promised = TakePromisedIndex(token);
+    if (token->empty()) continue;
+    if (*token == situation->own.loss_token()) flags.promised_index = promised;
+    if (*token != given && (*token == situation->own.loss_token() || *token == situation->own.recovery_token()))
+      flags.archived_index = archived;
   }
 }
 
@@ -167,7 +172,8 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
   if (way.has_value() && situation.waited >= kPatienceTimeouts) {
     const std::string set = config_.accept_data_loss.empty() ? ReadRecoveryToken(config_) : config_.accept_data_loss;
     std::string valid = UnlessExpired(set, absl::Now());
-    const bool has_same_promise = TakePromisedIndex(&valid) == way->promised_index;
+    const uint64_t archived = TakeArchivedIndex(&valid);
+    const bool has_same_promise = TakePromisedIndex(&valid) == way->promised_index && archived == way->archived_index;
     const char* const remark = valid.empty() ? "; the token that is set now has expired by this member's clock"
                                              : "; the token that is set now is another one";
     const bool is_in_order = set.empty() || (!valid.empty() && valid == way->token && has_same_promise);

@@ -919,6 +919,21 @@ class ArchiveBranchTest(OutageCase):
         self.archive("b", 1, c)
         self.assertEqual(self.branches(), [["a", "x"], ["a", "b"]])
 
+    def test_a_token_gives_up_no_archived_write_that_its_advice_has_not_named(self):
+        a, b, c = self.launch(*self.static(3, *self.FLAGS))
+        self.archive("a", 1, a, b, c)
+        kill(a, b)
+        token = self.advice(r"--recover=\S+", c)[0]
+        kill(c)
+        self.archive("x", 5, *self.launch(a, b))
+        kill(a, b)
+        c.set(token)
+        c.launch()
+        self.says(c, "ignoring the token, because the archive has later writes")
+        c.set(self.advice(r"restore the --archive-dir.*Only if the archive is unusable.*(--recover=\S+)", c)[1])
+        c.stop()
+        self.launch(c)
+
     def test_the_advice_counts_no_entry_behind_a_gap(self):
         a, b, c = self.launch(*self.static(3, *self.FLAGS))
         self.archive("a", 1, a, b, c)

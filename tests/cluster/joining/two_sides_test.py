@@ -309,7 +309,7 @@ class TwoSidesTest(SidesCase):
         self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
         for member in b, c:
             member.launch()
-        self.advice("a mistaken restore.*stop that, and start the members once without --archive-dir", *members)
+        self.advice(f"with empty directories to the cluster of {a.name}.*a mistaken restore.*stop that, and start the members once without --archive-dir", *members)
         kill(*members)
         for member in b, c:
             member.set("--archive-dir=")

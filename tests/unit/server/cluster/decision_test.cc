@@ -726,5 +726,15 @@ TEST(TokenExpiryTest, ATokenLastsForAQuarterOfAnHourAtLeastAndHalfAnHourAtMost) 
   }
 }
 
+TEST(TokenExpiryTest, TheIndexesComeOffInTurnAndLeaveAChecksumThatLooksLikeOne) {
+  for (const uint64_t archived : {0, 172}) {
+    std::string token = WithArchivedIndex("loss-a1234567-40", archived);
+    EXPECT_EQ(TakeArchivedIndex(&token), archived);
+    EXPECT_EQ(TakePromisedIndex(&token), 40);
+    EXPECT_EQ(TakeArchivedIndex(&token), 0);
+    EXPECT_EQ(token, "loss-a1234567");
+  }
+}
+
 }  // namespace
 }  // namespace keel::server
