@@ -44,9 +44,8 @@ class JoinCase(Case):
         return members
 
     def says(self, member, text):
-        """Waits until the member has logged `text`, and checks that it stays up without being ready."""
-        self.wait(lambda: text in member.log() and member.probe("/livez") == 200)
-        self.assertNotEqual(member.probe("/readyz?exclude=linearizable_read"), 200)
+        """Waits until the member has logged `text`, and is up without being ready. A running one logs before it stops."""
+        self.wait(lambda: text in member.log() and member.probe("/readyz?exclude=linearizable_read") != 200 and member.probe("/livez") == 200)
 
 
 def lose(*members):
