@@ -37,12 +37,20 @@ std::string UnlessExpired(const std::string& token, absl::Time now) {
   return ExpiryText(now) < expiry && expiry <= ExpiryText(now + 4 * kTokenPeriod) ? token.substr(0, last) : "";
 }
 
-uint64_t TakePromisedIndex(std::string* token) { return TakeIndex("-", token); }
-
-std::string WithArchivedIndex(const std::string& token, uint64_t index) {
-  return index == 0 ? token : absl::StrCat(token, kArchivedMark, index);
+std::string FormatToken(const TokenTerms& terms, absl::Time now) {
+  std::string text = terms.token;
+  if (terms.promised_index != 0) absl::StrAppend(&text, "-", terms.promised_index);
+  if (const uint64_t archived = terms.archived_index.value_or(0); archived != 0)
+    absl::StrAppend(&text, kArchivedMark, archived);
+  return WithExpiry(text, now);
 }
 
-uint64_t TakeArchivedIndex(std::string* token) { return TakeIndex(kArchivedMark, token); }
+TokenTerms ParseToken(const std::string& text, absl::Time now) {
+  TokenTerms terms{.token = UnlessExpired(text, now)};
+  const uint64_t archived = TakeIndex(kArchivedMark, &terms.token);
+  terms.promised_index = TakeIndex("-", &terms.token);
+  if (terms.token != text) terms.archived_index = archived;
+  return terms;
+}
 
 }  // namespace keel::server

@@ -4,6 +4,7 @@
 // carry an expiry in UTC, as in 4e-e93067c6-202701011530.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include "absl/time/time.h"
 
@@ -15,13 +16,16 @@ std::string WithExpiry(const std::string& token, absl::Time now);
 // Returns the token without its expiry, or an empty string if it has expired. A token of version 0.3 has no expiry.
 std::string UnlessExpired(const std::string& token, absl::Time now);
 
-// A loss token can also name the entry up to which its advice has promised to keep the log, as in loss-e93067c6-40.
-// This removes that part from a token without an expiry, and returns the entry or zero.
-uint64_t TakePromisedIndex(std::string* token);
+// Before its expiry a token can name two entries, as in loss-e93067c6-40-a172. Each is left out if it is zero.
+struct TokenTerms {
+  std::string token;            // It has neither of them, and no expiry.
+  uint64_t promised_index = 0;  // The advice has promised to keep the log up to here.
+  // The advice has given up this Fellows::ArchivedBeyond(). A bare token does not tell.
+  std::optional<uint64_t> archived_index = {};
+};
 
-// A token also names the Fellows::ArchivedBeyond() that its advice has given up, as in 4e-e93067c6-a172. That part is
-// the last one before the expiry, and is left out for zero. The second function removes it, and returns the entry.
-std::string WithArchivedIndex(const std::string& token, uint64_t index);
-uint64_t TakeArchivedIndex(std::string* token);
+std::string FormatToken(const TokenTerms& terms, absl::Time now);
+// The result's token is empty if it has expired.
+TokenTerms ParseToken(const std::string& text, absl::Time now);
 
 }  // namespace keel::server

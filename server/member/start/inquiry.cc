@@ -43,8 +43,7 @@ ArchiveQuestion QuestionFor(const Fellows& fellows) {
 void LimitToken(WayOut* way) {
   const std::string& token = CanAcceptLoss(way->member) ? way->member.loss_token() : way->member.recovery_token();
   if (token.empty() || IsOlderVersion(way->member)) return;
-  const std::string promised = way->promised_index == 0 ? token : absl::StrCat(token, "-", way->promised_index);
-  const std::string limited = WithExpiry(WithArchivedIndex(promised, way->archived_index), absl::Now());
+  const std::string limited = FormatToken({token, way->promised_index, way->archived_index}, absl::Now());
   for (std::string* const text : {&way->token, &way->advice}) absl::StrReplaceAll({{token, limited}}, text);
 }
 
@@ -120,13 +119,12 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
       absl::StrCat(flags.joins ? absl::StrJoin(config_.join, ",") : FormatInitialCluster(config_.initial_cluster), " ",
                    situation->own.peer_urls(0));
   for (std::string* const token : {&flags.recover, &flags.accept_data_loss}) {
-    const std::string given = std::exchange(*token, UnlessExpired(*token, situation->time));
-    const uint64_t archived = TakeArchivedIndex(token);
-    const uint64_t promised = TakePromisedIndex(token);
-    if (token->empty()) continue;
-    if (*token == situation->own.loss_token()) flags.promised_index = promised;
-    if (*token != given && (*token == situation->own.loss_token() || *token == situation->own.recovery_token()))
-      flags.archived_index = archived;
+    const TokenTerms terms = ParseToken(*token, situation->time);
+    *token = terms.token;
+    const bool is_loss_token = *token == situation->own.loss_token();
+    if (token->empty() || (!is_loss_token && *token != situation->own.recovery_token())) continue;
+    if (is_loss_token) flags.promised_index = terms.promised_index;
+    if (terms.archived_index.has_value()) flags.archived_index = terms.archived_index;
   }
 }
 
@@ -171,9 +169,8 @@ void Inquiry::Advise(const Situation& situation, const Survey& survey) {
   Metrics::Labels labels;
   if (way.has_value() && situation.waited >= kPatienceTimeouts) {
     const std::string set = config_.accept_data_loss.empty() ? ReadRecoveryToken(config_) : config_.accept_data_loss;
-    std::string valid = UnlessExpired(set, absl::Now());
-    const uint64_t archived = TakeArchivedIndex(&valid);
-    const bool has_same_promise = TakePromisedIndex(&valid) == way->promised_index && archived == way->archived_index;
+    const auto [valid, promised, archived] = ParseToken(set, absl::Now());
+    const bool has_same_promise = promised == way->promised_index && archived.value_or(0) == way->archived_index;
     const char* const remark = valid.empty() ? "; the token that is set now has expired by this member's clock"
                                              : "; the token that is set now is another one";
     const bool is_in_order = set.empty() || (!valid.empty() && valid == way->token && has_same_promise);

@@ -727,12 +727,15 @@ TEST(TokenExpiryTest, ATokenLastsForAQuarterOfAnHourAtLeastAndHalfAnHourAtMost) 
 }
 
 TEST(TokenExpiryTest, TheIndexesComeOffInTurnAndLeaveAChecksumThatLooksLikeOne) {
+  const absl::Time now = absl::FromUnixSeconds(1'800'000'000);
   for (const uint64_t archived : {0, 172}) {
-    std::string token = WithArchivedIndex("loss-a1234567-40", archived);
-    EXPECT_EQ(TakeArchivedIndex(&token), archived);
-    EXPECT_EQ(TakePromisedIndex(&token), 40);
-    EXPECT_EQ(TakeArchivedIndex(&token), 0);
-    EXPECT_EQ(token, "loss-a1234567");
+    const TokenTerms terms = ParseToken(FormatToken({"loss-a1234567", 40, archived}, now), now);
+    EXPECT_EQ(terms.archived_index, archived);
+    EXPECT_EQ(terms.promised_index, 40);
+    EXPECT_EQ(terms.token, "loss-a1234567");
+    const TokenTerms plain = ParseToken(WithExpiry(terms.token, now), now);
+    EXPECT_EQ(plain.archived_index, 0);
+    EXPECT_EQ(plain.token, "loss-a1234567");
   }
 }
 
