@@ -1,17 +1,12 @@
 #include "server/layers/zookeeper/node_locks.h"
 
 #include <algorithm>
-#include "absl/strings/ascii.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
-#include "base/string_view.h"
 #include "server/layers/zookeeper/model/tree.h"
 
 namespace keel::server::zookeeper {
 namespace {
-
-constexpr size_t kSequenceDigits = 10;
 
 // A recipe's rule says which sequential children of a lock's node hold the lock. The others wait.
 enum class Holding { kFirst, kUpToFirstWriter, kAll };
@@ -39,16 +34,6 @@ constexpr NodeRecipe kNodeRecipes[] = {
     {"member_", "group", "holder", Holding::kAll},
     {"", "sequence", "holder", Holding::kFirst},
 };
-
-// These take a path or a node's key. The number is negative if there is none.
-int64_t SequenceOf(std::string_view name) {
-  if (name.size() < kSequenceDigits) return -1;
-  const std::string_view digits = name.substr(name.size() - kSequenceDigits);
-  int64_t number = 0;
-  return std::ranges::all_of(digits, absl::ascii_isdigit) && absl::SimpleAtoi(ToAbsl(digits), &number) ? number : -1;
-}
-
-bool HasSequence(std::string_view name) { return SequenceOf(name) >= 0; }
 
 // REQUIRES: HasSequence(name).
 const NodeRecipe& RecipeOf(std::string_view name) {

@@ -94,7 +94,7 @@ absl::Status CommandExecutor::LeaseBar(const command::LeaseBar& bar, Step* step)
   const bool still_holds =
       key.has_value() && key->create.value() == bar.key_created() && (key->lease == id || key->lease.value() == 0);
   if (!still_holds || !step->batch->LeaseExists(id)) return errors::kLeaseNotFound();
-  step->batch->LeaseCheckpoint(id, kBarredTtl);
+  step->batch->LeaseCheckpoint(id, BarredTtlFor(bar.key_created()));
   return absl::OkStatus();
 }
 

@@ -11,10 +11,11 @@ class Overlay;
 
 inline constexpr VersionedFeature kLeaseBars = {.name = "breaks of locks", .since = 4};
 
-// The remaining TTL that marks a barred lease. Older versions take it for a lease without a checkpoint.
-inline constexpr int64_t kBarredTtl = -1;
+// A negative remaining TTL marks a barred lease. Older versions take it for a lease without a checkpoint.
+inline bool IsBarred(const storage::LeaseRecord& lease) { return lease.remaining_ttl < 0; }
 
-inline bool IsBarred(const storage::LeaseRecord& lease) { return lease.remaining_ttl == kBarredTtl; }
+// Returns the remaining TTL that bars a lease for the lock's key with this create revision.
+inline int64_t BarredTtlFor(int64_t key_created) { return -key_created; }
 
 // Returns errors::kLeaseNotFound if a layer's command would renew a barred session by giving its key a new lease.
 absl::Status CheckKeepsBars(const Overlay& keys, const storage::ApplyBatch& batch);

@@ -150,6 +150,28 @@ class LocksTest(LayersCase):
         member.consul.put(f"session/destroy/{session}")
         acquire(member.consul, "c")
 
+    def test_a_broken_session_learns_of_its_end_only_when_its_places_in_other_queues_are_gone(self):
+        member = self.member()
+        other = member.session()
+        other.pipeline([wire.create(name) for name in ("/a", "/b", "/c")] + [wire.create("/b/lock-", flags=QUEUED)])
+        told, waiter = member.session(timeout=6000), member.session(timeout=6000)
+        told.create("/a/lock-", flags=QUEUED)
+        told.create("/registered", flags=wire.EPHEMERAL)
+        waiter.create("/c/lock-", flags=QUEUED)
+        waiter.create("/b/lock-", flags=QUEUED)
+        for name in "/a", "/c":
+            member.do("locks", "break", name, "--yes", "--no-wait")
+        other.must(wire.CLOSE)
+        self.assertEqual(member.session(of=told).timeout, 0)
+        self.assertTrue(locks(member)["/a"]["places"][0]["breaking"])
+
+        def is_told():
+            with contextlib.suppress(ConnectionError):
+                return member.session(of=waiter).timeout == 0
+
+        eventually(is_told)
+        self.assertNotIn("/b", locks(member))
+
     def test_a_break_asks_and_spares_a_new_holder_and_outlasts_a_restart(self):
         member = self.member()
         for name, lease in ("/e", 1), ("/other", 1), ("/e", 2):

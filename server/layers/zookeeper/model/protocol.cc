@@ -1,6 +1,8 @@
 #include "server/layers/zookeeper/model/protocol.h"
 
 #include <algorithm>
+#include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "base/string_view.h"
 #include "base/utf8.h"
@@ -88,6 +90,13 @@ Error ParseRequest(std::string_view bytes, Request* request) {
   const std::optional<bool> is_whole = ReadBody(in, request->operations.emplace_back(Operation{request->type}));
   if (!is_whole.has_value() || request->type == Op::kCheck) return Error::kUnimplemented;
   return *is_whole ? Error::kOk : Error::kMarshalling;
+}
+
+int64_t SequenceOf(std::string_view name) {
+  if (name.size() < kSequenceDigits) return -1;
+  const std::string_view digits = name.substr(name.size() - kSequenceDigits);
+  int64_t number = 0;
+  return std::ranges::all_of(digits, absl::ascii_isdigit) && absl::SimpleAtoi(ToAbsl(digits), &number) ? number : -1;
 }
 
 bool IsValidPath(std::string_view path) {

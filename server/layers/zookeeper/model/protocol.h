@@ -117,6 +117,11 @@ inline void AppendResultHeader(std::string* out, Op type) { Append(out, type, fa
 inline void AppendErrorResult(std::string* out, Error error) { Append(out, Op::kError, false, error, error); }
 inline void AppendEndOfResults(std::string* out) { Append(out, Op::kError, true, -1); }
 
+inline constexpr size_t kSequenceDigits = 10;
+// These take a path or a node's key. The number is negative if there is none.
+int64_t SequenceOf(std::string_view name);
+inline bool HasSequence(std::string_view name) { return SequenceOf(name) >= 0; }
+
 bool IsValidPath(std::string_view path);
 // REQUIRES: the path has a slash.
 std::string ParentOf(std::string_view path);
