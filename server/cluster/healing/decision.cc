@@ -228,6 +228,11 @@ class StartRules : private Findings {
     }
     if (!HasWaited() && !now_.has_no_peers)
       return Decision{own_.waits() ? kWait : kRun, "looking for the other members before going on without them"};
+    if (LacksArchive()) {
+      return Decision{kWait,
+                      "the token waits for an archive that may hold later writes; make it readable, or ask `keelctl "
+                      "doctor` for a token that passes over it"};
+    }
     if (IsSound() && !HasState(own_)) return Decision{kRefuse, "the member holds no state yet to found a cluster on"};
     if (!accepts && !IsSound() && own_.waits()) return Lost("A new cluster needs sound data: mount what is missing");
     return Decision{AsksToRecover() ? kRecover : kRun,

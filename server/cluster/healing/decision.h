@@ -35,8 +35,8 @@ struct StartFlags {
   bool names_peers = false;  // The member has --join, or others in --initial-cluster.
   std::string place = {};    // The values of those two flags, and the own peer URL.
 
-  // The advice of the token has given up this Fellows::ArchivedBeyond(). A token without an expiry does not tell.
-  std::optional<uint64_t> archived_index = {};
+  // The advice of the token has given this up. A token without an expiry does not tell.
+  std::optional<ArchiveLead> archive_lead = {};
 
   bool Accept(const std::string& token) const {
     return !token.empty() && (accept_data_loss == token || recover == token);

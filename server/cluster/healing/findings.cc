@@ -44,20 +44,32 @@ bool Findings::IsOutage() const {
   return Leader() == nullptr && ((IsOnlyVoter(own_) && IsSound()) || !fellows_.CanElect(CanVote));
 }
 
+// An election keeps the writes of every sound voter, but a recovery only this member's.
+const Standing& Findings::Kept() const {
+  return *fellows_.Newest([this](const Standing& other) {
+    return &other == &own_ || (!AsksToRecover() && CanVote(other) && IsVoter(other));
+  });
+}
+
+bool Findings::LacksArchive() const {
+  return !IsForced() && flags_.archive_lead.has_value() && !flags_.archive_lead->is_unknown &&
+         fellows_.ArchivedBeyond(Kept()).is_unknown;
+}
+
 std::string Findings::Objection() const {
   if (!IsOutage()) return "a sound majority answers";
   if (const Standing* const unsettled = fellows_.Unsettled(); unsettled != nullptr)
     return TroubleOf(*unsettled) + ", but it may hold later writes";
   if (const Standing* const longest = fellows_.LongestOfFork(); absl::c_linear_search(fellows_.forked(), longest))
     return longest->name() + " holds more entries on the other side of a fork";
-  // An election keeps the writes of every sound voter, but a recovery only this member's.
-  const Standing* const kept = fellows_.Newest([this](const Standing& other) {
-    return &other == &own_ || (!AsksToRecover() && CanVote(other) && IsVoter(other));
-  });
+  const Standing* const kept = &Kept();
   if (flags_.Accept(own_.loss_token()) && kept->last_index() < flags_.promised_index)
     return absl::StrCat("it was to keep entry ", flags_.promised_index, ", which no voter that answers has");
-  if (!IsForced() && flags_.archived_index.has_value() && fellows_.ArchivedBeyond(*kept) > *flags_.archived_index)
-    return "the archive has later writes than its advice has named";
+  if (!IsForced() && flags_.archive_lead.has_value()) {
+    const ArchiveLead lead = fellows_.ArchivedBeyond(*kept);
+    if (lead.index > flags_.archive_lead->index || lead.has_later_history > flags_.archive_lead->has_later_history)
+      return "the archive has later writes than its advice has named";
+  }
   const Standing* const newer =
       fellows_.Newest([kept](const Standing& other) { return HasToken(other) && LogEnd(other) > LogEnd(*kept); });
   if (newer != nullptr) return newer->name() + " holds later writes";

@@ -40,6 +40,10 @@ class Findings {
   bool AwaitsFounding() const { return AwaitsAdmission(own_) && HasState(own_) && !IsOnlyVoter(own_); }
   bool IsForced() const;
   bool IsOutage() const;
+  // Returns the member whose log the operator's consent would keep.
+  const joining::Standing& Kept() const;
+  // Returns true if the advice of the token has read all archives, but one has not answered now.
+  bool LacksArchive() const;
   // Says why the operator's consent must not be acted on, or returns an empty string.
   std::string Objection() const;
   // Returns true if the operator wants to go on with this member, and nothing better answers.

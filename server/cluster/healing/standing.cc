@@ -300,9 +300,15 @@ const Standing& Fellows::BestArchivist() const {
   });
 }
 
-uint64_t Fellows::ArchivedBeyond(const Standing& kept) const {
-  if (const uint64_t archived = BestArchivist().archived_index(); archived > LastValidIndex(kept)) return archived;
-  return std::ranges::any_of(Archivists(), &Standing::archive_has_later_history) ? 1 : 0;
+ArchiveLead Fellows::ArchivedBeyond(const Standing& kept) const {
+  // The archive of an empty process may be as new as its directory, so one look settles it.
+  const auto is_unknown = [](const Standing* each) {
+    return each->archive_is_unread() && (each->cluster_id() != 0 || each->awaits_archive());
+  };
+  const uint64_t archived = BestArchivist().archived_index();
+  return {.index = archived > LastValidIndex(kept) ? archived : 0,
+          .has_later_history = std::ranges::any_of(Archivists(), &Standing::archive_has_later_history),
+          .is_unknown = std::ranges::any_of(Archivists(), is_unknown)};
 }
 
 const Standing* Fellows::Newest(Test test) const {

@@ -102,6 +102,15 @@ bool HasSideYielded(const joining::Standing& member, const Survey& survey);
 // Returns the id of the cluster that serves where `own` has looked for its peers in vain, or zero.
 uint64_t ForeignCluster(const joining::Standing& own, const Survey& survey);
 
+// What the members' archives may hold beyond a log.
+struct ArchiveLead {
+  uint64_t index = 0;              // The last archived entry, if the log lacks it.
+  bool has_later_history = false;  // Another cluster or branch has written last, and its entries cannot be compared.
+  bool is_unknown = false;         // An archive has not been read.
+
+  bool operator==(const ArchiveLead&) const = default;
+};
+
 // The members of one founding that have answered, the asking one included. It borrows the constructor's arguments.
 class Fellows {
  public:
@@ -116,9 +125,7 @@ class Fellows {
   // These are all() and the empty processes, which may have the cluster's archive too.
   std::vector<const joining::Standing*> Archivists() const;
   const joining::Standing& BestArchivist() const;  // Its archive reaches furthest.
-  // Returns the last archived entry if the log of `kept` lacks it. Otherwise returns 1 if an archive has a later
-  // history, whose entries cannot be compared, and else zero.
-  uint64_t ArchivedBeyond(const joining::Standing& kept) const;
+  ArchiveLead ArchivedBeyond(const joining::Standing& kept) const;
   // Returns the member with the newest log among those that pass `test`, or null. A sound voter wins a tie.
   const joining::Standing* Newest(Test test) const;
   // Returns true if the members that pass `votes` would elect `candidate`.

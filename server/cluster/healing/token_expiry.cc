@@ -1,5 +1,6 @@
 #include "server/cluster/healing/token_expiry.h"
 
+#include <string_view>
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 
@@ -8,6 +9,8 @@ namespace {
 
 constexpr absl::Duration kTokenPeriod = absl::Minutes(15);
 constexpr char kArchivedMark[] = "-a";
+constexpr char kLaterHistoryMark[] = "-h";
+constexpr char kUnknownMark[] = "-u";
 
 // These texts sort like their times.
 std::string ExpiryText(absl::Time time) { return absl::FormatTime("-%E4Y%m%d%H%M", time, absl::UTCTimeZone()); }
@@ -21,6 +24,12 @@ uint64_t TakeIndex(const std::string& mark, std::string* token) {
     return 0;
   token->resize(last);
   return index;
+}
+
+bool TakeMark(std::string_view mark, std::string* token) {
+  if (!token->ends_with(mark)) return false;
+  token->resize(token->size() - mark.size());
+  return true;
 }
 
 }  // namespace
@@ -40,16 +49,21 @@ std::string UnlessExpired(const std::string& token, absl::Time now) {
 std::string FormatToken(const TokenTerms& terms, absl::Time now) {
   std::string text = terms.token;
   if (terms.promised_index != 0) absl::StrAppend(&text, "-", terms.promised_index);
-  if (const uint64_t archived = terms.archived_index.value_or(0); archived != 0)
-    absl::StrAppend(&text, kArchivedMark, archived);
+  const ArchiveLead lead = terms.archive_lead.value_or(ArchiveLead());
+  if (lead.index != 0) absl::StrAppend(&text, kArchivedMark, lead.index);
+  if (lead.has_later_history) text += kLaterHistoryMark;
+  if (lead.is_unknown) text += kUnknownMark;
   return WithExpiry(text, now);
 }
 
 TokenTerms ParseToken(const std::string& text, absl::Time now) {
   TokenTerms terms{.token = UnlessExpired(text, now)};
-  const uint64_t archived = TakeIndex(kArchivedMark, &terms.token);
+  ArchiveLead lead;
+  lead.is_unknown = TakeMark(kUnknownMark, &terms.token);
+  lead.has_later_history = TakeMark(kLaterHistoryMark, &terms.token);
+  lead.index = TakeIndex(kArchivedMark, &terms.token);
   terms.promised_index = TakeIndex("-", &terms.token);
-  if (terms.token != text) terms.archived_index = archived;
+  if (terms.token != text) terms.archive_lead = lead;
   return terms;
 }
 

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include "absl/time/time.h"
+#include "server/cluster/healing/standing.h"
 
 namespace keel::server {
 
@@ -16,12 +17,13 @@ std::string WithExpiry(const std::string& token, absl::Time now);
 // Returns the token without its expiry, or an empty string if it has expired. A token of version 0.3 has no expiry.
 std::string UnlessExpired(const std::string& token, absl::Time now);
 
-// Before its expiry a token can name two entries, as in loss-e93067c6-40-a172. Each is left out if it is zero.
+// Before its expiry a token names what its advice has said, as in loss-e93067c6-40-a172-h-u. The parts are the fields
+// below in their order, and each is left out if it is zero or false.
 struct TokenTerms {
-  std::string token;            // It has neither of them, and no expiry.
+  std::string token;            // It has none of those parts, and no expiry.
   uint64_t promised_index = 0;  // The advice has promised to keep the log up to here.
-  // The advice has given up this Fellows::ArchivedBeyond(). A bare token does not tell.
-  std::optional<uint64_t> archived_index = {};
+  // The advice has given this up. A bare token does not tell.
+  std::optional<ArchiveLead> archive_lead = {};
 };
 
 std::string FormatToken(const TokenTerms& terms, absl::Time now);

@@ -178,7 +178,7 @@ void ChooseMember(const joining::Standing& best, const Fellows& fellows, WayOut*
     if (voter != nullptr && !fellows.CouldPassOver(best, *voter)) chosen = voter;
   }
   way->member = *chosen;
-  way->archived_index = fellows.ArchivedBeyond(best);
+  way->archive_lead = fellows.ArchivedBeyond(best);
   if (chosen != &best || best.has_borrowed()) way->promised_index = best.last_index();
   way->step = CanAcceptLoss(*chosen) ? WayOut::Step::kAcceptLoss : WayOut::Step::kRecover;
   way->token = CanAcceptLoss(*chosen) ? chosen->loss_token() : chosen->recovery_token();

@@ -20,7 +20,7 @@ struct WayOut {
   joining::Standing member;     // The member that the step is about.
   std::string token;            // Set for kAcceptLoss and kRecover.
   uint64_t promised_index = 0;  // Another member keeps the log up to here, if the token accepts a loss.
-  uint64_t archived_index = 0;  // The token gives up this Fellows::ArchivedBeyond().
+  ArchiveLead archive_lead;     // The token gives this up.
   std::string former_member;    // For kRestore: the source is data that this member has set aside, or has left with.
   std::string heard;            // The sorted names of the members that were weighed.
   std::string listed;           // The names in the newest list of members that those have,

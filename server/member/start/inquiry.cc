@@ -43,7 +43,7 @@ ArchiveQuestion QuestionFor(const Fellows& fellows) {
 void LimitToken(WayOut* way) {
   const std::string& token = CanAcceptLoss(way->member) ? way->member.loss_token() : way->member.recovery_token();
   if (token.empty() || IsOlderVersion(way->member)) return;
-  const std::string limited = FormatToken({token, way->promised_index, way->archived_index}, absl::Now());
+  const std::string limited = FormatToken({token, way->promised_index, way->archive_lead}, absl::Now());
   for (std::string* const text : {&way->token, &way->advice}) absl::StrReplaceAll({{token, limited}}, text);
 }
 
@@ -124,7 +124,7 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
     const bool is_loss_token = *token == situation->own.loss_token();
     if (token->empty() || (!is_loss_token && *token != situation->own.recovery_token())) continue;
     if (is_loss_token) flags.promised_index = terms.promised_index;
-    if (terms.archived_index.has_value()) flags.archived_index = terms.archived_index;
+    if (terms.archive_lead.has_value()) flags.archive_lead = terms.archive_lead;
   }
 }
 
@@ -164,13 +164,13 @@ Survey Inquiry::Ask(const Situation& situation, const raftpb::PeerHello* hello) 
 
 void Inquiry::Advise(const Situation& situation, const Survey& survey) {
   std::optional<WayOut> way = FindWayOut(situation.own, survey, config_.recover_file);
-  if (way.has_value() && way->step != WayOut::Step::kMend && situation.waited >= 1)
-    LookAtArchive(QuestionFor(Fellows(situation.own, survey)), "");
+  const bool gives_up = way.has_value() ? way->step != WayOut::Step::kMend : situation.flags.archive_lead.has_value();
+  if (gives_up && situation.waited >= 1) LookAtArchive(QuestionFor(Fellows(situation.own, survey)), "");
   Metrics::Labels labels;
   if (way.has_value() && situation.waited >= kPatienceTimeouts) {
     const std::string set = config_.accept_data_loss.empty() ? ReadRecoveryToken(config_) : config_.accept_data_loss;
-    const auto [valid, promised, archived] = ParseToken(set, absl::Now());
-    const bool has_same_promise = promised == way->promised_index && archived.value_or(0) == way->archived_index;
+    const auto [valid, promised, lead] = ParseToken(set, absl::Now());
+    const bool has_same_promise = promised == way->promised_index && lead.value_or(ArchiveLead()) == way->archive_lead;
     const char* const remark = valid.empty() ? "; the token that is set now has expired by this member's clock"
                                              : "; the token that is set now is another one";
     const bool is_in_order = set.empty() || (!valid.empty() && valid == way->token && has_same_promise);

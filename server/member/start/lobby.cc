@@ -278,9 +278,10 @@ class Lobby {
     const bool goes_back = decision.unasked_rollback.has_value();
     if (goes_back) gone_back_ = "the members have started on older copies of their data directories";
     const Fellows fellows(situation.own, survey);
-    const uint64_t archived = fellows.BestArchivist().archived_index();
-    if (const uint64_t kept = fellows.LastValidIndex(situation.own); decision.step == kRecover && archived > kept) {
-      gone_back_ = absl::StrCat("the recovery has kept entry ", kept, ", but the archive reaches entry ", archived);
+    if (const uint64_t archived = fellows.ArchivedBeyond(situation.own).index;
+        decision.step == kRecover && archived != 0) {
+      gone_back_ = absl::StrCat("the recovery has kept entry ", fellows.LastValidIndex(situation.own),
+                                ", but the archive reaches entry ", archived);
       KEEL_LOG_WARN(gone_back_);
     }
     if ((decision.step == kRecover || loses_entries || goes_back) && !config_.drill) {

@@ -934,6 +934,20 @@ class ArchiveBranchTest(OutageCase):
         c.stop()
         self.launch(c)
 
+    def test_a_token_waits_for_an_archive_that_its_advice_has_read(self):
+        a, b, c = self.launch(*self.static(3, *self.FLAGS))
+        self.archive("a", 1, a, b, c)
+        kill(a, b)
+        token = self.advice(r"--recover=\S+(?<!-u)-\d{12}", c)[0]
+        kill(c)
+        os.rename("archive", "unmounted")
+        c.set(token)
+        c.launch()
+        self.says(c, "the token waits for an archive")
+        c.set(self.advice(r"(--recover=\S+-u-\d+).*has not been read", c)[1])
+        c.stop()
+        self.launch(c)
+
     def test_the_advice_counts_no_entry_behind_a_gap(self):
         a, b, c = self.launch(*self.static(3, *self.FLAGS))
         self.archive("a", 1, a, b, c)

@@ -513,6 +513,22 @@ TEST_F(DecisionTest, DataThatIsTooOldToCompareIsGivenUpOnlyWithAToken) {
   EXPECT_TRUE(Decide(now_, survey_).drops_fork);
 }
 
+TEST_F(DecisionTest, ATokenPassesOverNoArchiveThatItsAdviceHasRead) {
+  now_.flags = {.recover = now_.own.recovery_token(), .archive_lead = ArchiveLead()};
+  joining::Standing& empty = survey_.answers.emplace_back();
+  empty.set_archive_is_unread(true);
+  EXPECT_EQ(Next(), kRecover);
+  empty.set_awaits_archive(true);
+  EXPECT_EQ(Next(), kWait);
+  survey_ = {};
+  now_.own.set_archive_is_unread(true);
+  EXPECT_EQ(Next(), kWait);
+  now_.flags.archive_lead = FindWayOut(now_.own, survey_, "")->archive_lead;
+  EXPECT_EQ(Next(), kRecover);
+  now_.own.set_archive_has_later_history(true);
+  EXPECT_EQ(Next(), kRun);
+}
+
 TEST_F(DecisionTest, ATokenThatANewerLogHasOverruledIsVoid) {
   now_.flags.recover = now_.own.recovery_token();
   Answers(2).set_last_index(11);
@@ -726,15 +742,16 @@ TEST(TokenExpiryTest, ATokenLastsForAQuarterOfAnHourAtLeastAndHalfAnHourAtMost) 
   }
 }
 
-TEST(TokenExpiryTest, TheIndexesComeOffInTurnAndLeaveAChecksumThatLooksLikeOne) {
+TEST(TokenExpiryTest, ThePartsComeOffInTurnAndLeaveAChecksumThatLooksLikeOne) {
   const absl::Time now = absl::FromUnixSeconds(1'800'000'000);
-  for (const uint64_t archived : {0, 172}) {
-    const TokenTerms terms = ParseToken(FormatToken({"loss-a1234567", 40, archived}, now), now);
-    EXPECT_EQ(terms.archived_index, archived);
+  for (const ArchiveLead& lead :
+       {ArchiveLead(), {172, false, false}, {0, true, false}, {0, false, true}, {172, true, true}}) {
+    const TokenTerms terms = ParseToken(FormatToken({"loss-a1234567", 40, lead}, now), now);
+    EXPECT_EQ(terms.archive_lead, lead);
     EXPECT_EQ(terms.promised_index, 40);
     EXPECT_EQ(terms.token, "loss-a1234567");
     const TokenTerms plain = ParseToken(WithExpiry(terms.token, now), now);
-    EXPECT_EQ(plain.archived_index, 0);
+    EXPECT_EQ(plain.archive_lead, ArchiveLead());
     EXPECT_EQ(plain.token, "loss-a1234567");
   }
 }
