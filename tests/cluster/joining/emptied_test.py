@@ -487,6 +487,10 @@ class AddressesTest(OutageCase):
 class FirstMemberTest(OutageCase):
     """The cluster has grown from one member, whose flags still name no other."""
 
+    def test_doctor_says_that_the_others_have_no_vote(self):
+        members = self.launch(*self.members(3, *QUICK, size=1))
+        self.advice(r"warning +size +the cluster has 1 of 1 wanted voters, so a write needs only one disk", *members)
+
     def test_it_waits_for_those_that_have_joined_it(self):
         a, b, c = self.members(3, *QUICK, "--form-empty", size=1)
         self.launch(a)

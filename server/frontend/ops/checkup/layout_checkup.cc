@@ -27,6 +27,16 @@ void ExamineSize(const ClusterFacts& facts, size_t voters, std::vector<Finding>*
     const auto size = static_cast<size_t>(member.metrics->Sum("keel_cluster_size"));
     if (size == 0) return;
     const std::string text = absl::StrCat("the cluster has ", voters, " of ", size, " wanted voters");
+    const auto joins = [](const MemberFacts& each) {
+      return each.metrics.ok() && each.metrics->Sum("keel_cluster_size") > 0;
+    };
+    if (const auto joined = std::ranges::count_if(facts.members, joins); size == 1 && voters == 1 && joined >= 3) {
+      return findings->push_back(
+          {Severity::kWarning, "size",
+           absl::StrCat(text, ", so a write needs only one disk, although ", joined, " members run with --join"),
+           "a restore takes the size from --cluster-size, so correct that flag, or run `keelctl cluster resize 3`; "
+           "if you want one voter, run its observers without --join"});
+    }
     if (voters == size) return findings->push_back({Severity::kOk, "size", text});
     return findings->push_back(
         {Severity::kWarning, "size", text,
