@@ -80,7 +80,9 @@ std::string Findings::Objection() const {
     return &other == &own_ || (other.asks_to_recover() && !other.recovery_token().empty());
   });
   if (AsksToRecover() && chosen != &own_) return chosen->name() + " holds the same writes, and recovers with them";
-  // A token comes with advice that names this loss, but the flag does not.
+  // A token comes with advice that names these losses, but the flag does not.
+  if (IsForced() && !flags_.drills && fellows_.BestArchivist().archived_write_index() > fellows_.LastValidIndex(own_))
+    return absl::StrCat("the archive has later writes, up to entry ", fellows_.BestArchivist().archived_index());
   const Standing* const further = fellows_.Newest([this](const Standing& other) {
     return &other != &own_ && other.log() != Standing::SOUND && other.synced_index() > fellows_.LastValidIndex(own_);
   });

@@ -327,7 +327,7 @@ class SideRules : private Findings {
       return Replaces(other) || (other.leads() && other.founding_id() != own_.founding_id() && is_outnumbered);
     });
     if (heir == nullptr) return std::nullopt;
-    const std::string why = Replaces(*heir) ? "the cluster has been recovered from another member"
+    const std::string why = Replaces(*heir) ? "the cluster has been recovered from another directory"
                                             : "the cluster has gone on without this member";
     const std::string token = LossTokenOf(own_, absl::StrCat(heir->founding_id()));
     if (!MayHoldMoreThanHeir() || flags_.Accept(token)) return JoinAnew(why);
@@ -353,10 +353,18 @@ class SideRules : private Findings {
     CutAncestry(own_.last_index(), &readable);
     return FindAnswer([&](const Standing& other) {
              const joining::Recovery& kept = other.recovery();
-             return Replaces(other) && kept.founding_id() == own_.founding_id() && LogEnd(own_) <= LogEnd(kept) &&
-                    !MayHaveForked(readable, other.ancestry()) &&
-                    (own_.log() != Standing::MISSING || own_.synced_index() <= kept.last_index());
+             const bool has_kept_all = kept.founding_id() == own_.founding_id() && LogEnd(own_) <= LogEnd(kept) &&
+                                       (own_.log() != Standing::MISSING || own_.synced_index() <= kept.last_index());
+             return Replaces(other) && (has_kept_all || HasOwnLastEntry(other)) &&
+                    !MayHaveForked(readable, other.ancestry());
            }) == nullptr;
+  }
+  // Only the recovered member records what it has kept, and it may be gone. A recovery can use a term of the former
+  // founding again, so the leaders must agree too.
+  bool HasOwnLastEntry(const Standing& other) const {
+    const joining::Ancestry::Term* const term = FindTermAt(other.ancestry(), own_.last_index());
+    return own_.log() == Standing::SOUND && term != nullptr && term->term() == own_.last_term() &&
+           term->leader_process() != 0 && term->leader_process() == LeaderOf(own_.ancestry(), own_.last_term());
   }
 
   Verdict Outdated() const {

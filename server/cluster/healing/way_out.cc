@@ -237,12 +237,13 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
                                               : ", which loses nothing. If that is impossible, ");
   }
   if (fellows.Newest(MayWaitForArchive) != nullptr) {
-    absl::StrAppend(&way->advice, way->advice.empty() ? "if" : "and",
-                    " only a rehearsal, a mistaken restore or a start without the volumes has written the archive's "
-                    "later files, stop that, "
-                    "and start the members once without --archive-dir and any --archive-recipient, which gives its "
-                    "writes up. If the cluster has moved, start it at its new place, and disable these members. "
-                    "Otherwise ");
+    absl::StrAppend(
+        &way->advice, way->advice.empty() ? "if" : "and",
+        " only a rehearsal, a mistaken restore or recovery, or a start without the volumes has written the archive's "
+        "later files, stop that, "
+        "and start the members once without --archive-dir and any --archive-recipient, which gives its "
+        "writes up. If the cluster has moved, start it at its new place, and disable these members. "
+        "Otherwise ");
   }
   const auto has_open_state = [](const joining::Standing& each) {
     return !each.waits() && each.state() == joining::Standing::MISSING && each.membership_index() > 0;

@@ -35,6 +35,15 @@ bool HasServedBeside(const archive::History& own, const archive::History& later)
          began < ServedTime(std::ranges::max(ours, {}, archive::ServedTime));
 }
 
+// The result is too high if no file ends between the last write and `end`.
+uint64_t FirstIndexWithRevisionOf(const archive::Position& end, const archive::History& history) {
+  uint64_t index = end.index;
+  for (const archive::ArchiveFile* const file : UsableFilesOf(history)) {
+    if (EndRevision(file) == end.revision) index = std::min(index, EndIndex(file));
+  }
+  return index;
+}
+
 // An encrypted piece gives nothing, because a member has no identity.
 std::shared_ptr<const storage::LogRun> ReadWantedEntries(const archive::History& history,
                                                          const ArchiveQuestion& question) {
@@ -105,7 +114,8 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   }
   catalog = archive::ScanArchive(question.place, [](const archive::FileName&) { return archive::Checked::kHeader; });
   // A member may lack the right to read the files.
-  if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{named_index};
+  if (!catalog.ok() || catalog->histories.empty())
+    return ArchiveReach{.index = named_index, .write_index = named_index};
   archive::SeparateBranches(&*catalog);
   const archive::History& last = LastInUse(*catalog);
   if (question.directories.empty()) return ArchiveReach{.revision = HighestRevisionOf(last)};
@@ -123,7 +133,8 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   return ArchiveReach{.index = end.index,
                       .wanted = ReadWantedEntries(kept, question),
                       .term = end.term,
-                      .is_contested = std::ranges::any_of(catalog->histories, is_rehearsal)};
+                      .is_contested = std::ranges::any_of(catalog->histories, is_rehearsal),
+                      .write_index = FirstIndexWithRevisionOf(end, kept)};
 }
 
 }  // namespace keel::server

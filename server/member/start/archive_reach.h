@@ -19,6 +19,7 @@ struct ArchiveReach {
   uint64_t term = 0;     // As Standing.archived_term.
   int64_t revision = 0;  // The highest one of the branch that wrote last. It is set if the question has no directories.
   bool is_contested = false;  // As Standing.archive_is_contested.
+  uint64_t write_index = 0;   // No entry after this one changes a key. It may be zero if the question's log is as long.
 };
 
 struct ArchiveQuestion {

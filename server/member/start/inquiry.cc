@@ -85,6 +85,7 @@ void Inquiry::DescribeArchive(joining::Standing* own) const {
   if (own->has_later_copy() && !reach.is_contested) reach = {.has_later_history = true};
   own->set_archived_index(reach.index);
   own->set_archived_term(reach.term);
+  own->set_archived_write_index(reach.write_index);
   own->set_archive_has_later_history(reach.has_later_history);
   own->set_archive_is_contested(reach.is_contested);
   const bool restores = own->cluster_id() == 0 && !config_.restore_from.empty();

@@ -772,6 +772,22 @@ class SupersededTest(OutageCase):
         b.launch()
         self.advice(f"(?s)has left {a.name} behind.*has left {b.name} behind.*bring back.*--recover=", a, b)
 
+    def test_a_copy_of_the_recovered_member_from_before_its_recovery_joins_by_itself(self):
+        a, b, c = self.launch(*self.members(3, *QUICK))
+        self.put(a)
+        lose(b, c)
+        token = self.advice(r"--recover=\S+", a)[0]
+        a.stop()
+        copy(a)
+        a.set(token)
+        self.launch(a)
+        self.launch(b, c)
+        self.wait(lambda: [each.get("isLearner") for each in listed(c).values()] == [None] * 3)
+        self.put(c, "later")
+        a.stop()
+        put_back(a)
+        self.assertTrue(self.has(*self.launch(a), "later"))
+
     def test_the_directories_of_replaced_members_form_no_majority(self):
         a, b, c = self.launch(*self.members(3, *QUICK, "--recover-file={name}.token"))
         copy(a, b)
@@ -914,10 +930,26 @@ class ArchiveBranchTest(OutageCase):
         self.archive("x", 30, a, b)
         kill(a, b)
         c.set("--force-new-cluster")
+        self.refuses(c, "--force-new-cluster is refused, because the archive has later writes")
+        c.set("--force-new-cluster=false")
+        c.launch()
+        c.set(self.advice(r"Only if the archive is unusable.*(--recover=\S+)", c)[1])
+        c.stop()
         self.launch(c)
         self.advice("gone back .*but the archive reaches", c)
         self.archive("b", 1, c)
         self.assertEqual(self.branches(), [["a", "x"], ["a", "b"]])
+
+    def test_a_forced_start_passes_over_archived_entries_without_writes(self):
+        a, b, c = self.launch(*self.static(3, *self.FLAGS))
+        self.archive("a", 1, a, b, c)
+        c.stop()
+        self.wait(lambda: a.ctl("lease", "grant", "60").returncode == 0)
+        for member in a, b:
+            member.stop()
+        c.set("--force-new-cluster")
+        self.launch(c)
+        self.advice("gone back .*but the archive reaches", c)
 
     def test_a_token_gives_up_no_archived_write_that_its_advice_has_not_named(self):
         a, b, c = self.launch(*self.static(3, *self.FLAGS))

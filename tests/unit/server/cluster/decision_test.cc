@@ -732,6 +732,22 @@ TEST_F(DecisionTest, AMemberWhoseAdmissionWasLostJoinsAnew) {
   EXPECT_EQ(Next(), kRun);
 }
 
+TEST_F(DecisionTest, AnyMemberOfARecoveredClusterCanShowThatItHasAllEntriesOfAnother) {
+  now_.flags.joins = true;
+  *now_.own.mutable_ancestry() = AncestryOfLog({{{raft::Index(2), raft::Term(2)}}}, raft::Index(10));
+  joining::Standing& heir = Answers(6);
+  heir.set_founding_id(9);
+  heir.add_former_foundings(8);
+  heir.set_leads(true);
+  *heir.mutable_ancestry() = now_.own.ancestry();
+  EXPECT_EQ(Next(), kWait);
+  for (joining::Standing* const each : {&now_.own, &heir})
+    each->mutable_ancestry()->mutable_terms(0)->set_leader_process(11);
+  EXPECT_EQ(Next(), kLeave);
+  now_.own.set_last_index(11);
+  EXPECT_EQ(Next(), kWait);
+}
+
 TEST(TokenExpiryTest, ATokenLastsForAQuarterOfAnHourAtLeastAndHalfAnHourAtMost) {
   for (int minute = 0; minute < 60; ++minute) {
     const absl::Time now = absl::FromCivil(absl::CivilSecond(2026, 12, 31, 23, minute, 59), absl::UTCTimeZone());
