@@ -314,7 +314,8 @@ absl::Status Core::SetEndpoints(const std::vector<std::string>& texts) {
 absl::StatusOr<Endpoint> Core::MakeEndpoint(const std::string& text, int connections) {
   KEEL_ASSIGN_OR_RETURN(const Url url, ParseEndpoint(text));
   Endpoint endpoint{.text = text, .connections = {}};
-  const std::shared_ptr<grpc::ChannelCredentials> tls = tls_->Current();
+  // Making credentials can load the system's authorities, which takes longer than all the rest of a short program.
+  const std::shared_ptr<grpc::ChannelCredentials> tls = url.is_tls() || tls_->has_files() ? tls_->Current() : nullptr;
   for (int i = 0; i < connections; ++i) {
     const uint64_t turn = next_queue_.fetch_add(1, std::memory_order_relaxed);
     grpc::CompletionQueue* queue = io_threads_[turn % io_threads_.size()]->queue();

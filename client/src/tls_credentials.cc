@@ -137,7 +137,7 @@ absl::StatusOr<std::unique_ptr<TlsCredentials>> TlsCredentials::Create(const Tls
 }
 
 TlsCredentials::TlsCredentials(const TlsOptions& options, const grpc::SslCredentialsOptions& pem)
-    : options_(options), pem_(pem), current_(MakeCredentials(pem, options.skip_verify)) {}
+    : options_(options), pem_(pem) {}
 
 std::shared_ptr<grpc::ChannelCredentials> TlsCredentials::Current() {
   grpc::SslCredentialsOptions now;
@@ -156,7 +156,7 @@ std::shared_ptr<grpc::ChannelCredentials> TlsCredentials::Current() {
   }
   const bool is_same = now.pem_root_certs == pem_.pem_root_certs && now.pem_cert_chain == pem_.pem_cert_chain &&
                        now.pem_private_key == pem_.pem_private_key;
-  if (is_same) return current_;
+  if (is_same && current_ != nullptr) return current_;
   pem_ = std::move(now);
   current_ = MakeCredentials(pem_, options_.skip_verify);
   return current_;

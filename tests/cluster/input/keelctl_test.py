@@ -23,6 +23,10 @@ HOSTILE = "\x1b]0;title\x07\u009b2J\x08"
 
 
 class Keelctl(Case):
+    def test_a_plain_endpoint_needs_none_of_the_systems_authorities(self):
+        os.mkfifo("authorities")  # Opening it would block.
+        self.started().do("put", "a", "1", env={"SSL_CERT_FILE": "authorities"})
+
     def test_a_terminal_gets_no_control_characters_of_users(self):
         server = self.started("--audit-log=audit")
         lease = server.do("lease", "grant", "600").split()[1]
