@@ -150,27 +150,29 @@ class LocksTest(LayersCase):
         member.consul.put(f"session/destroy/{session}")
         acquire(member.consul, "c")
 
-    def test_a_broken_session_learns_of_its_end_only_when_its_places_in_other_queues_are_gone(self):
+    def test_a_broken_session_learns_of_its_end_only_when_its_other_nodes_are_gone(self):
         member = self.member()
-        other = member.session()
+        other, told, waiter, semaphore = (member.session(timeout=6000) for _ in range(4))
         other.pipeline([wire.create(name) for name in ("/a", "/b", "/c")] + [wire.create("/b/lock-", flags=QUEUED)])
-        told, waiter = member.session(timeout=6000), member.session(timeout=6000)
         told.create("/a/lock-", flags=QUEUED)
-        told.create("/registered", flags=wire.EPHEMERAL)
         waiter.create("/c/lock-", flags=QUEUED)
         waiter.create("/b/lock-", flags=QUEUED)
-        for name in "/a", "/c":
-            member.do("locks", "break", name, "--yes", "--no-wait")
+        semaphore.create("/s", flags=wire.EPHEMERAL)
         other.must(wire.CLOSE)
+        for name in "/c", "/s", "/a":
+            member.do("locks", "break", name, "--yes", "--no-wait")
         self.assertEqual(member.session(of=told).timeout, 0)
-        self.assertTrue(locks(member)["/a"]["places"][0]["breaking"])
+        untold = {"/b": waiter, "/s": semaphore}
 
-        def is_told():
-            with contextlib.suppress(ConnectionError):
-                return member.session(of=waiter).timeout == 0
+        def are_told():
+            for name, client in list(untold.items()):
+                with contextlib.suppress(ConnectionError):
+                    self.assertEqual(member.session(of=client).timeout, 0)
+                    self.assertNotIn(name, locks(member))
+                    del untold[name]
+            return not untold
 
-        eventually(is_told)
-        self.assertNotIn("/b", locks(member))
+        eventually(are_told)
 
     def test_a_break_asks_and_spares_a_new_holder_and_outlasts_a_restart(self):
         member = self.member()

@@ -64,8 +64,8 @@ void Conversation::Greet(const Frame& frame) {
             if (!absl::IsNotFound(reply.status())) return Refuse(reply.status());
             // A backup may have an earlier session of this client than the one that it resumes.
             if (service_.HasRolledBackSession(tree)) return Refuse(ExpiryPendingError());
-            // A recipe that waits for another lock would find its former node, and take it for its own.
-            if (service_.HasOtherQueuedNode(tree, session_.id)) return Refuse(ExpiryPendingError());
+            // In a new session, a waiter, a semaphore or a registration would take its former node for its own.
+            if (service_.KeepsReusableNode(tree, session_.id)) return Refuse(ExpiryPendingError());
             Append(output_.tail(), Encode(0, 0, int64_t{0}, std::string(kPasswordBytes, '\0')) + flag);
             Drain();
           });

@@ -133,23 +133,20 @@ bool Service::HasRolledBackSession(const TreeView& tree) {
   return false;
 }
 
-bool Service::HasOtherQueuedNode(const TreeView& tree, int64_t session) const {
+bool Service::KeepsReusableNode(const TreeView& tree, int64_t session) const {
   Overlay keys(tree.keys.get());
   const storage::LeaseId id(keys.Get(LeaseKey(session)).value_or(Overlay::Stored()).lease);
   const std::optional<storage::LeaseRecord> lease = (*store_.Read(Caller::Internal(), {}))->Lease(id);
   if (lease.has_value() && !IsBarred(*lease)) return false;
-  bool is_queued = false;
-  bool has_other = false;
-  int candidates = 0;  // Nodes of one revision cannot be told apart, so each of them may be the broken one.
+  int nodes = 0;
+  bool is_reusable = false;
   keys.ForEach(EphemeralPrefix(session), [&](std::string_view path) {
     const int64_t created = keys.Get(NodeKey(path)).value_or(Overlay::Stored()).create;
-    const bool may_be_broken = lease.has_value() && lease->remaining_ttl == BarredTtlFor(created);
-    candidates += may_be_broken ? 1 : 0;
-    is_queued |= HasSequence(path);
-    has_other = is_queued && ((HasSequence(path) && !may_be_broken) || candidates > 1);
-    return !has_other;
+    const bool is_broken = lease.has_value() && lease->remaining_ttl == BarredTtlFor(created);
+    is_reusable = ++nodes > 1 || !is_broken || !HasSequence(path);
+    return !is_reusable;
   });
-  return has_other || !keys.status().ok();
+  return is_reusable || !keys.status().ok();
 }
 
 void Service::NoteRefusal(const std::string& client, const absl::Status& why) {

@@ -82,8 +82,8 @@ class Service {
   std::shared_ptr<Conversation> Find(uint64_t number) const;
   // Returns true if a session from before the last restore or recovery has not been ended yet.
   bool HasRolledBackSession(const TreeView& tree);
-  // Returns true if the session is barred or over, and still has a sequential node beside that of the broken lock.
-  bool HasOtherQueuedNode(const TreeView& tree, int64_t session) const;
+  // Returns true if the session is barred or over, and still has any node but the sequential one of the broken lock.
+  bool KeepsReusableNode(const TreeView& tree, int64_t session) const;
   // The protocol cannot tell a client why its connection is closed, so the log does.
   void NoteRefusal(const std::string& client, const absl::Status& why);
 
