@@ -28,7 +28,6 @@
 #include "server/member/returning_member.h"
 #include "server/member/start/last_place.h"
 #include "server/member/start/lost_identity.h"
-#include "server/member/start/mount_table.h"
 #include "server/member/start/other_paths.h"
 #include "server/transport/http/client_listener.h"
 #include "server/transport/net/listen_socket.h"
@@ -36,6 +35,7 @@
 #include "storage/data_files.h"
 #include "storage/log/log_format.h"
 #include "storage/log_link.h"
+#include "storage/mount_table.h"
 #include "storage/state/current_files.h"
 #include "storage/state/state_format.h"
 
@@ -228,7 +228,9 @@ absl::Status CheckDrillsLogOutputs(Config config) {
   for (const std::string& output : config.log_outputs) {
     if (output.empty() || IsStandardStream(output)) continue;
     // The log and the state may be links to other volumes.
-    const auto is_in = [&](const char* part) { return RealDir(output).starts_with(RealDir(config.data_dir + part)); };
+    const auto is_in = [&](const char* part) {
+      return storage::RealDir(output).starts_with(storage::RealDir(config.data_dir + part));
+    };
     if (is_in("") || is_in("/log") || is_in("/state")) {
       return absl::FailedPreconditionError(
           absl::StrCat("--drill only reads --data-dir, but is to log into ", output, "; choose a file elsewhere"));

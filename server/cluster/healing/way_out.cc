@@ -310,8 +310,8 @@ void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string
   } else {
     absl::StrAppend(&way->finding, ", but the archive reaches entry ", archivist.archived_index());
     absl::StrAppend(&way->advice, "restore the --archive-dir of ", archivist.name(), " ", kRestoreSection,
-                    archivist.archive_is_contested()
-                        ? " with `keelctl restore --history`, because another cluster has written there too. "
+                    archivist.archive_is_contested() || archivist.archive_has_later_history()
+                        ? " with `keelctl restore --history`, because another cluster or branch has written there too. "
                         : ". ",
                     LossAfter(archivist.archived_index(), fellows, absent));
     if (best != nullptr && best->is_set_back()) {

@@ -145,17 +145,21 @@ absl::Status RestoreFirstState(const Config& config, int64_t archived_revision, 
                                                           ? " (keeld calls that flag --restore-identity)"
                                                           : ""));
   KEEL_LOG_INFO("restored the cluster", {{"keys", restored->keys}, {"revision", restored->revision}});
+  const VolumeNote note = ReadVolumeNote(config).value_or(VolumeNote());
   if (restored->revision < options.archived_revision) {
     *gone_back = absl::StrCat("--restore-from has loaded revision ", restored->revision,
                               ", but the archive has later writes, up to revision ", options.archived_revision);
     KEEL_LOG_WARN(*gone_back +
                   "; to keep those, restore them with `keelctl restore --history`, because this cluster now writes "
                   "last (docs/outage.md, step 4)");
-  } else if (const int64_t served = ReadVolumeNote(config).value_or(VolumeNote()).restored_revision;
-             restored->revision < served) {
+  } else if (restored->revision < note.restored_revision()) {
     *gone_back = absl::StrCat("--restore-from has loaded revision ", restored->revision, ", but ", config.name,
-                              " had served revision ", served, " since an earlier restore or recovery");
+                              " had served revision ", note.revision, " since an earlier restore or recovery");
     KEEL_LOG_WARN(*gone_back + "; if the flag is left over, stop the members and bring their directories back");
+  } else if (restored->revision < note.revision && std::filesystem::is_directory(config.restore_from, ignored)) {
+    *gone_back = absl::StrCat("the archive of --restore-from ends at revision ", restored->revision, ", but ",
+                              config.name, " had served revision ", note.revision);
+    KEEL_LOG_WARN(*gone_back + "; check that the archive is mounted, and has the files of all members");
   }
   return absl::OkStatus();
 }

@@ -6,6 +6,7 @@
 #include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/file_facts.h"
 #include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/known_log.h"
 #include "server/upkeep/archive/options.h"
 
 namespace keel::server {
@@ -33,6 +34,19 @@ bool HasServedBeside(const archive::History& own, const archive::History& later)
   const absl::Time began = EndTime(std::ranges::min(theirs, {}, archive::EndTime));
   return EndTime(std::ranges::min(ours, {}, archive::EndTime)) < began &&
          began < ServedTime(std::ranges::max(ours, {}, archive::ServedTime));
+}
+
+// Returns true if `later` is a recovery that lacks writes of `own`, and has changed no key since.
+bool IsIdleRecoveryBehind(const archive::History& own, const archive::History& later) {
+  const int64_t end = HighestRevisionOf(later);
+  const auto is_idle_and_behind = [&](const joining::Rollback& rollback) {
+    return rollback.revision() == end && rollback.kept_revision() < HighestRevisionOf(own) &&
+           HighestRevisionOf(own) < end;
+  };
+  return own.is_abandoned && own.id == later.abandoned_id &&
+         std::ranges::any_of(UsableFilesOf(later), [&](const archive::ArchiveFile* file) {
+           return std::ranges::any_of(archive::PastIn(file->header).consents(), is_idle_and_behind);
+         });
 }
 
 // The result is too high if no file ends between the last write and `end`.
@@ -96,21 +110,23 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   uint64_t named_index = 0;
   std::map<uint64_t, archive::FileName> latest;  // By directory.
   bool has_strangers = false;
+  bool has_base = false;
   auto catalog = archive::ScanArchive(question.place, [&](const archive::FileName& name) {
     has_strangers = has_strangers || !is_own(name);
+    has_base = has_base || name.kind == archive::FileKind::kBase;
     if (!is_own(name)) return archive::Checked::kName;
     named_index = std::max(named_index, name.last_index);
     if (archive::FileName& known = latest[name.directory_id]; name.sequence >= known.sequence) known = name;
     return archive::Checked::kName;
   });
   if (!catalog.ok() && !absl::IsNotFound(catalog.status())) return std::nullopt;
-  if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{.has_files = false};
+  if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{.has_files = false, .has_base = false};
   // Each header costs a request to a bucket.
   const bool may_fill_gap = question.wanted_through > raft::Index() && named_index > question.wanted_after.value();
   if (named_index <= question.held_index && !may_fill_gap && !has_strangers) {
     const std::optional<archive::Position> end = FindCommonEnd(question.place, latest);
     if (end.has_value() && end->index == named_index && end->term <= question.held_term)
-      return ArchiveReach{.index = end->index, .term = end->term};
+      return ArchiveReach{.index = end->index, .has_base = has_base, .term = end->term};
   }
   catalog = archive::ScanArchive(question.place, [](const archive::FileName&) { return archive::Checked::kHeader; });
   // A member may lack the right to read the files.
@@ -126,12 +142,15 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   };
   const bool is_taken_over = own != nullptr ? own != &last && !is_rehearsal(last)
                                             : std::ranges::none_of(last.files, is_own, &archive::ArchiveFile::name);
-  if (is_taken_over) return ArchiveReach{.has_later_history = true};
+  if (is_taken_over && (own == nullptr || !IsIdleRecoveryBehind(*own, last)))
+    return ArchiveReach{.has_later_history = true};
   const archive::History& kept = own != nullptr ? *own : last;
   const std::vector<archive::Window> windows = CoverageOf(kept).windows;
   const archive::Position end = windows.empty() ? archive::Position() : windows.back().to.position;
   return ArchiveReach{.index = end.index,
+                      .has_later_history = is_taken_over,
                       .wanted = ReadWantedEntries(kept, question),
+                      .has_base = has_base,
                       .term = end.term,
                       .is_contested = std::ranges::any_of(catalog->histories, is_rehearsal),
                       .write_index = FirstIndexWithRevisionOf(end, kept)};

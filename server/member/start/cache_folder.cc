@@ -10,8 +10,8 @@
 #include "absl/strings/str_split.h"
 #include "base/sha256.h"
 #include "base/status_macros.h"
-#include "server/member/start/mount_table.h"
 #include "storage/disk.h"
+#include "storage/mount_table.h"
 
 namespace keel::server {
 namespace {
@@ -70,7 +70,9 @@ std::string CacheNameOf(const std::string& text) {
 }
 
 // Members in sandboxes of one host may have the same path.
-std::string CacheNameOf(const Config& config) { return CacheNameOf(AbsoluteDir(config.data_dir) + config.name); }
+std::string CacheNameOf(const Config& config) {
+  return CacheNameOf(storage::AbsoluteDir(config.data_dir) + config.name);
+}
 
 std::string CachePathOf(const std::string& name) {
   const absl::StatusOr<std::string> folder = CacheFolder(/*creates=*/false);

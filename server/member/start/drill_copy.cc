@@ -17,11 +17,11 @@
 #include "server/member/repair/damage_note.h"
 #include "server/member/start/cache_folder.h"
 #include "server/member/start/last_place.h"
-#include "server/member/start/mount_table.h"
 #include "server/member/start/volume_note.h"
 #include "storage/data_files.h"
 #include "storage/disk.h"
 #include "storage/log_claim.h"
+#include "storage/mount_table.h"
 
 namespace keel::server {
 namespace {
@@ -133,7 +133,7 @@ absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
     return absl::FailedPreconditionError(
         absl::StrCat("--drill needs a new --audit-log, because ", config.audit_log, " may be the original's"));
   }
-  const std::string source = std::filesystem::path(AbsoluteDir(config.data_dir)).parent_path();
+  const std::string source = std::filesystem::path(storage::AbsoluteDir(config.data_dir)).parent_path();
   const auto read_starts = [&source] { return ReadSmallFile(source + "/" + storage::kIdentityName).value_or(""); };
   const std::string starts = read_starts();
   KEEL_RETURN_IF_ERROR(CheckIsAtRest(source));
@@ -143,7 +143,7 @@ absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
     return absl::FailedPreconditionError(absl::StrCat("data directory ", source, " holds no member for --drill"));
 
   if (const std::string given = GivenCacheFolder().value_or(kCacheParent);
-      RealDir(given).starts_with(RealDir(source))) {
+      storage::RealDir(given).starts_with(storage::RealDir(source))) {
     return absl::FailedPreconditionError(absl::StrCat("--drill only reads --data-dir, but would make its copy in ",
                                                       given, "; set CACHE_DIRECTORY to a folder elsewhere"));
   }

@@ -19,13 +19,13 @@
 #include "server/member/start/last_place.h"
 #include "server/member/start/last_write.h"
 #include "server/member/start/lost_identity.h"
-#include "server/member/start/mount_table.h"
 #include "server/member/start/other_paths.h"
 #include "server/member/start/overwritten_state.h"
 #include "storage/data_files.h"
 #include "storage/encryption/inventory.h"
 #include "storage/log_link.h"
 #include "storage/member_disk.h"
+#include "storage/mount_table.h"
 #include "storage/state/current_files.h"
 #include "storage/state/later_state.h"
 #include "storage/state/medium.h"
@@ -249,8 +249,8 @@ bool FoundData::AwaitsVolume(const std::optional<VolumeNote>& note) {
   Standing& own = found_.own;
   const bool is_empty = own.directory_id() == 0;
   std::optional<std::string> advice;
-  if (is_empty) advice = FindPendingMount({dir, dir + "/state", dir + "/log", config_.wal_dir});
-  if (own.log() == Standing::MISSING) advice = FindPendingMount({dir + "/log"});
+  if (is_empty) advice = storage::FindPendingMount({dir, dir + "/state", dir + "/log", config_.wal_dir});
+  if (own.log() == Standing::MISSING) advice = storage::FindPendingMount({dir + "/log"});
   const uint64_t log_end = log_.has_value() ? log_->log.facts.last.value() : 0;
   const FoundOnVolumes found{own,
                              member_->identity.starts,
@@ -487,7 +487,7 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   if (note->directory_id != own.directory_id()) {
     // A fresh restore has never been started.
     if (starts > 0 && note->has_served) AddDamage("another directory has run here since, according to " + note->path);
-    own.set_has_missed_rollback(note->restored_revision > member_->store->current_revision().value());
+    own.set_has_missed_rollback(note->restored_revision() > member_->store->current_revision().value());
   } else if (starts <= note->starts && lacks_entries) {
     AddDamage(absl::StrCat("the log ends with entry ", own.last_index(), ", but had reached entry ",
                            note->applied_index, own.last_term() < note->applied_term ? " of a later term" : "",
@@ -497,7 +497,7 @@ void FoundData::CompareWithVolumeNote(const std::optional<VolumeNote>& note) {
   }
   own.set_is_set_back(!found_.damage.empty());
   if (!own.is_set_back() || note->cluster_id != own.cluster_id()) return;
-  if (note->real_dir != RealDir(config_.data_dir)) AddDamage("that run was on " + note->real_dir);
+  if (note->real_dir != storage::RealDir(config_.data_dir)) AddDamage("that run was on " + note->real_dir);
   if (note->directory_id == own.directory_id()) {
     // A log that is ahead of the vote file is on a volume that has not been set back.
     const bool has_current_log = own.last_index() > own.synced_index() && !lacks_entries;

@@ -90,7 +90,7 @@ void Inquiry::DescribeArchive(joining::Standing* own) const {
   own->set_archive_is_contested(reach.is_contested);
   const bool restores = own->cluster_id() == 0 && !config_.restore_from.empty();
   own->set_awaits_archive((restores || !config_.archive_dir.empty()) && !has_tried_archive_);
-  own->set_archive_is_unread((!archive_reach_.has_value() || !reach.has_files) &&
+  own->set_archive_is_unread((!archive_reach_.has_value() || !reach.has_base) &&
                              !(config_.archive_dir.empty() && config_.archive_command.empty()));
   if (own->cluster_id() != 0) return;
   own->set_archived_revision(reach.revision);

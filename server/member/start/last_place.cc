@@ -7,13 +7,13 @@
 #include "absl/strings/str_cat.h"
 #include "server/cluster/peer/peer_identity.h"
 #include "server/member/member_ports.h"
-#include "server/member/start/mount_table.h"
 #include "storage/data_dir.h"
+#include "storage/mount_table.h"
 
 namespace keel::server {
 
 void NotePlace(const Config& config, joining::Record* record) {
-  record->set_data_dir(AbsoluteDir(config.data_dir));
+  record->set_data_dir(storage::AbsoluteDir(config.data_dir));
   record->clear_ports();
   for (const Url& url : ListenUrlsOf(config)) {
     if (url.port != 0) record->add_ports(url.port);

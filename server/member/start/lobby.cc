@@ -283,6 +283,10 @@ class Lobby {
       gone_back_ = absl::StrCat("the recovery has kept entry ", fellows.LastValidIndex(situation.own),
                                 ", but the archive reaches entry ", archived);
       KEEL_LOG_WARN(gone_back_);
+    } else if (decision.step == kRecover && config_.force_new_cluster && !config_.drill && !situation.has_no_peers &&
+               !config_.archive_dir.empty() && situation.own.archive_is_unread()) {
+      gone_back_ = "--force-new-cluster could not read the archive, which may have later writes";
+      KEEL_LOG_WARN(gone_back_);
     }
     if ((decision.step == kRecover || loses_entries || goes_back) && !config_.drill) {
       KEEL_RETURN_IF_ERROR(data_.join_file().Update([&](joining::Record& record) {

@@ -11,7 +11,7 @@
 #include "base/small_file.h"
 #include "server/member/returning_member.h"
 #include "server/member/start/cache_folder.h"
-#include "server/member/start/mount_table.h"
+#include "storage/mount_table.h"
 
 namespace keel::server {
 namespace {
@@ -24,7 +24,7 @@ bool AreOfSeparateRuns(const std::string& dir, const std::string& other) {
   const std::string parent(shared.substr(0, shared.rfind('/') + 1));
   std::error_code ignored;
   return parent == "/tmp/" || parent == "/var/tmp/" ||
-         parent == AbsoluteDir(std::filesystem::temp_directory_path(ignored));
+         parent == storage::AbsoluteDir(std::filesystem::temp_directory_path(ignored));
 }
 
 std::string PathListOf(const Config& config) {
@@ -53,7 +53,7 @@ std::vector<VolumeNote> NotesOfPlace(const Config& config) {
   std::vector<VolumeNote> notes;
   for (const auto& [name, _] : paths) {
     std::optional<VolumeNote> note = ReadVolumeNoteAt(CachePathOf(name + kVolumeNoteExtension));
-    if (note.has_value() && (name == own || !AreOfSeparateRuns(AbsoluteDir(config.data_dir), note->data_dir)))
+    if (note.has_value() && (name == own || !AreOfSeparateRuns(storage::AbsoluteDir(config.data_dir), note->data_dir)))
       notes.push_back(*std::move(note));
   }
   std::ranges::stable_sort(notes, std::greater(), &VolumeNote::started_at);
@@ -69,7 +69,7 @@ bool IsStillElsewhere(const VolumeNote& note, const Config& config) {
 
 // Returns true if the note is of this directory, of a copy of it, or of a restore that has taken its place.
 bool GoesOnFrom(const VolumeNote& note, uint64_t directory_id) {
-  return note.directory_id == directory_id || (note.predecessor_id == directory_id && note.restored_revision != 0);
+  return note.directory_id == directory_id || (note.predecessor_id == directory_id && note.restored_revision() != 0);
 }
 
 }  // namespace
@@ -107,7 +107,7 @@ std::optional<VolumeNote> ReadLastNoteOf(const Config& config, uint64_t director
   for (const VolumeNote& note : NotesOfPlace(config)) {
     if (own.has_value() && note.started_at <= own->started_at) break;
     // The directory that a restore had replaced may have gone on after all, with higher revisions.
-    const bool has_returned = own.has_value() && own->directory_id == directory_id && note.restored_revision != 0 &&
+    const bool has_returned = own.has_value() && own->directory_id == directory_id && note.restored_revision() != 0 &&
                               GoesOnFrom(*own, note.directory_id);
     if (note.has_served && (GoesOnFrom(note, directory_id) || has_returned)) return note;
   }
@@ -118,7 +118,8 @@ std::optional<std::string> FindLaterPath(const Config& config, const VolumeNote&
                                          bool has_missed_start) {
   if (!IsStillElsewhere(last, config)) return std::nullopt;
   // A link may have been pointed at a new directory.
-  if (last.data_dir == AbsoluteDir(config.data_dir) && !GoesOnFrom(last, found.own.directory_id())) return std::nullopt;
+  if (last.data_dir == storage::AbsoluteDir(config.data_dir) && !GoesOnFrom(last, found.own.directory_id()))
+    return std::nullopt;
   const bool lacks_entries = found.own.log() == joining::Standing::SOUND && found.log_end < last.applied_index;
   if (last.directory_id == found.own.directory_id() && !has_missed_start && !lacks_entries) return std::nullopt;
   return absl::StrCat("this member has since run on ", last.real_dir, ", which has writes that ", config.data_dir,
@@ -136,7 +137,7 @@ std::optional<std::string> FindPassedOverPath(const Config& config, uint64_t dir
   for (const VolumeNote& note : NotesOfPlace(config)) {
     if (!note.has_served) continue;
     // What has run before this path was passed over at an earlier start.
-    if (note.real_dir == RealDir(config.data_dir)) break;
+    if (note.real_dir == storage::RealDir(config.data_dir)) break;
     const bool is_related = directory_id == 0 || note.predecessor_id == directory_id ||
                             IsRestoreFromBefore(absl::FromUnixMicros(note.started_at), config);
     if (is_related && note.has_writes && IsStillElsewhere(note, config)) return note.real_dir;
@@ -163,7 +164,7 @@ std::optional<VolumeNote> FindSuccessorPath(const Config& config, const joining:
 
 int64_t HighestNotedRevision(const Config& config) {
   int64_t revision = 0;
-  for (const VolumeNote& note : NotesOfPlace(config)) revision = std::max(revision, note.restored_revision);
+  for (const VolumeNote& note : NotesOfPlace(config)) revision = std::max(revision, note.restored_revision());
   return revision;
 }
 

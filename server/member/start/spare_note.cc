@@ -6,29 +6,31 @@
 #include "base/small_file.h"
 #include "base/status_macros.h"
 #include "server/member/start/cache_folder.h"
-#include "server/member/start/mount_table.h"
+#include "storage/mount_table.h"
 
 namespace keel::server {
 namespace {
 
 absl::StatusOr<std::string> SpareFolder(const Config& config, bool creates) {
   if (GivenCacheFolder().has_value()) return PrivateFolderIn(kCacheParent, creates);
-  if (RealDir(config.data_dir).starts_with("/var/")) return PrivateFolderIn("/tmp", creates);
+  if (storage::RealDir(config.data_dir).starts_with("/var/")) return PrivateFolderIn("/tmp", creates);
   return absl::NotFoundError("no mount can cover both the data and the notes");
 }
 
 // Programs that give each run a folder of its own must not see the notes of other runs.
 std::string SpareNameOf(const Config& config) {
-  return CacheNameOf(AbsoluteDir(GivenCacheFolder().value_or(kCacheParent)) + CacheNameOf(config)) + ".spare";
+  return CacheNameOf(storage::AbsoluteDir(GivenCacheFolder().value_or(kCacheParent)) + CacheNameOf(config)) + ".spare";
 }
 
-std::optional<VolumePlace> PlaceOfNotes() { return FindVolumePlace(GivenCacheFolder().value_or(kCacheParent)); }
+std::optional<storage::VolumePlace> PlaceOfNotes() {
+  return storage::FindVolumePlace(GivenCacheFolder().value_or(kCacheParent));
+}
 
 }  // namespace
 
 absl::Status WriteSpareNote(const Config& config, const std::string& text) {
   KEEL_ASSIGN_OR_RETURN(const std::string folder, SpareFolder(config, /*creates=*/true));
-  const std::optional<VolumePlace> place = PlaceOfNotes();
+  const std::optional<storage::VolumePlace> place = PlaceOfNotes();
   if (!place.has_value()) return absl::UnavailableError("the kernel does not list the mounts");
   std::ostringstream spare;
   spare << *place << "\n" << text;
@@ -40,8 +42,8 @@ std::optional<SpareNote> ReadSpareNote(const Config& config) {
   if (!folder.ok()) return std::nullopt;
   const std::string path = absl::StrCat(*folder, "/", SpareNameOf(config));
   std::istringstream text(ReadSmallFile(path).value_or(""));
-  VolumePlace noted;
-  const std::optional<VolumePlace> now = text >> noted ? PlaceOfNotes() : std::nullopt;
+  storage::VolumePlace noted;
+  const std::optional<storage::VolumePlace> now = text >> noted ? PlaceOfNotes() : std::nullopt;
   if (!now.has_value()) return std::nullopt;
   if (now->file_system == noted.file_system && !HasMoved(noted, *now) && !LacksMount(noted, *now)) return std::nullopt;
   return SpareNote{path, {std::istreambuf_iterator<char>(text), {}}};

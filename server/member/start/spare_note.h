@@ -2,7 +2,7 @@
 
 // The folder of the notes (volume_note.h) may be on a late volume itself, or a mount may cover it. So a member keeps a
 // spare copy of its note in another folder. The copy counts only if the first folder has since changed its volume, so
-// that removing the note is still enough to give consent. The copy's first line has that folder's VolumePlace.
+// that removing the note is still enough to give consent. The copy's first line has that folder's storage::VolumePlace.
 
 #include <optional>
 #include <string>

@@ -31,12 +31,12 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   std::ostringstream text;
   text << note.cluster_id << " " << note.member_id << " " << note.directory_id << " " << note.starts << " "
        << note.applied_index << " " << note.applied_term << " " << note.was_forced << " " << note.started_at << " "
-       << note.restored_revision << " " << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " "
+       << note.revision << " " << note.has_served << " " << note.was_emptied << " " << note.replaced_id << " "
        << note.flags_id << " " << note.consent << " " << note.rollback_revision << " " << note.was_exchanged << " "
        << note.has_writes << " " << note.predecessor_id << " " << note.applied_leader << " " << note.founding_id << " "
-       << note.is_admitted << " " << std::quoted(AbsoluteDir(config.data_dir)) << " " << std::quoted(note.peer_urls)
-       << " " << std::quoted(note.ports) << " " << std::quoted(note.real_dir) << "\n";
-  for (const VolumePlace& place : note.places) text << place << "\n";
+       << note.is_admitted << " " << std::quoted(storage::AbsoluteDir(config.data_dir)) << " "
+       << std::quoted(note.peer_urls) << " " << std::quoted(note.ports) << " " << std::quoted(note.real_dir) << "\n";
+  for (const storage::VolumePlace& place : note.places) text << place << "\n";
   for (const auto& [name, directory_id] : note.members) text << std::quoted(name) << " " << directory_id << "\n";
   absl::Status written = WriteCacheFile(NoteNameOf(config), text.str());
   if (written.ok()) MakeNoteTip(config);
@@ -48,12 +48,12 @@ std::optional<VolumeNote> ParseVolumeNote(const std::string& path, const std::st
   VolumeNote note{.path = path};
   std::istringstream text(content);
   text >> note.cluster_id >> note.member_id >> note.directory_id >> note.starts >> note.applied_index >>
-      note.applied_term >> note.was_forced >> note.started_at >> note.restored_revision >> note.has_served >>
-      note.was_emptied >> note.replaced_id >> note.flags_id >> note.consent >> note.rollback_revision >>
-      note.was_exchanged >> note.has_writes >> note.predecessor_id >> note.applied_leader >> note.founding_id >>
-      note.is_admitted >> std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports) >>
+      note.applied_term >> note.was_forced >> note.started_at >> note.revision >> note.has_served >> note.was_emptied >>
+      note.replaced_id >> note.flags_id >> note.consent >> note.rollback_revision >> note.was_exchanged >>
+      note.has_writes >> note.predecessor_id >> note.applied_leader >> note.founding_id >> note.is_admitted >>
+      std::quoted(note.data_dir) >> std::quoted(note.peer_urls) >> std::quoted(note.ports) >>
       std::quoted(note.real_dir);
-  for (VolumePlace& place : note.places) text >> place;
+  for (storage::VolumePlace& place : note.places) text >> place;
   if (text.fail()) return std::nullopt;
   for (std::string name; text >> std::quoted(name);) text >> note.members[name];
   return note;
@@ -97,7 +97,7 @@ void DescribeProgress(const storage::StateStore& store, const joining::Ancestry&
   note->applied_leader = LeaderOf(ancestry, applied.term);
   const joining::Layout layout = LayoutOf(store);
   note->rollback_revision = layout.rollback().revision();
-  if (layout.has_rollback()) note->restored_revision = store.current_revision().value();
+  note->revision = store.current_revision().value();
   note->has_writes = store.current_revision().value() > 1;
   note->members.clear();
   note->peer_urls.clear();
@@ -114,7 +114,7 @@ bool IsWipedHere(uint64_t directory_id, const std::vector<VolumeNote>& notes) {
   bool is_wiped = false;
   for (const VolumeNote& note : notes) {
     if (note.directory_id != directory_id && note.replaced_id != directory_id) continue;
-    const std::optional<VolumePlace> now = FindVolumePlace(note.data_dir);
+    const std::optional<storage::VolumePlace> now = storage::FindVolumePlace(note.data_dir);
     const auto identity = storage::DataDir::ReadIdentity(note.data_dir);
     is_wiped = identity.ok() && identity->value_or(storage::MemberIdentity()).directory_id != directory_id &&
                now.has_value() && !LacksMount(note.places[0], *now);
@@ -203,8 +203,8 @@ bool HasServedBeyond(const Config& config, const joining::RestoreSource& source)
   if (source.archive_revision() == 0) return source.backup_id() != 0;
   // A restored cluster may be lost again before it has written into its own archive.
   const bool has_written =
-      config.restore_from != config.archive_dir || note->restored_revision > note->rollback_revision;
-  return has_written && source.archive_revision() < note->restored_revision;
+      config.restore_from != config.archive_dir || note->restored_revision() > note->rollback_revision;
+  return has_written && source.archive_revision() < note->restored_revision();
 }
 
 void WarnOfSpentConsent(const Config& config) {
@@ -224,7 +224,7 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   note.started_at = record.started_at();
   note.flags_id = ComputeIds(config).cluster_id;
   note.consent = ConsentOf(config);
-  note.real_dir = RealDir(config.data_dir);
+  note.real_dir = storage::RealDir(config.data_dir);
   for (const Url& url : ListenUrlsOf(config)) absl::StrAppend(&note.ports, url.port, " ");
   const std::optional<VolumeNote> former = ReadVolumeNote(config);
   note.has_served = former.has_value() && former->directory_id == note.directory_id && former->has_served;
@@ -240,7 +240,7 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
   note.predecessor_id = FindPredecessor(config, identity);
   DescribeProgress(store, record.ancestry(), &note);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
-    const std::optional<VolumePlace> place = FindVolumePlace(config.data_dir + kVolumeParts[i]);
+    const std::optional<storage::VolumePlace> place = storage::FindVolumePlace(config.data_dir + kVolumeParts[i]);
     if (!place.has_value()) return;
     note.places[i] = *place;
   }
@@ -314,9 +314,10 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
                                         is_same && !is_absent[1] && found.log_end < note.applied_index, false};
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::string part = config.data_dir + kVolumeParts[i];
-    const std::optional<VolumePlace> now = is_absent[i] || is_older[i] ? FindVolumePlace(part) : std::nullopt;
+    const std::optional<storage::VolumePlace> now =
+        is_absent[i] || is_older[i] ? storage::FindVolumePlace(part) : std::nullopt;
     if (!now.has_value()) continue;
-    const VolumePlace& noted = note.places[i];
+    const storage::VolumePlace& noted = note.places[i];
     if (LacksMount(noted, *now)) {
       if (is_other_cluster && now->mounts > 0 && now->point_size >= noted.point_size)
         return ChoiceOfCluster(config, note);

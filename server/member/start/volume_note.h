@@ -4,7 +4,7 @@
 // is not mounted would look like a first start or a lost log, and an old copy on another one like the member's data.
 //
 // The note is a text file in the CacheFolder(). Its first line has the numbers and the four texts of a VolumeNote,
-// the next three have a VolumePlace each, and the others a member. It may have a copy (spare_note.h) and a tip
+// the next three have a storage::VolumePlace each, and the others a member. It may have a copy (spare_note.h) and a tip
 // (note_tip.h).
 
 #include <array>
@@ -16,8 +16,8 @@
 #include "absl/time/time.h"
 #include "proto/joining.pb.h"
 #include "server/member/config.h"
-#include "server/member/start/mount_table.h"
 #include "storage/data_dir.h"
+#include "storage/mount_table.h"
 #include "storage/state/state_store.h"
 
 namespace keel::server {
@@ -33,26 +33,28 @@ struct VolumeNote {
   uint64_t founding_id = 0;
   uint64_t applied_index = 0;  // After a power cut it may be a few seconds old.
   uint64_t applied_term = 0;
-  uint64_t applied_leader = 0;        // The process that has led that term, or zero.
-  bool was_forced = false;            // The start had --force-new-cluster.
-  int64_t started_at = 0;             // As in joining::Record.
-  int64_t restored_revision = 0;      // It is the revision at `applied_index` if the cluster has ever had a rollback.
-  bool has_served = false;            // The directory has applied an entry here, in any of its runs.
-  bool is_admitted = false;           // A founding has admitted the directory, so it may acknowledge entries.
-  bool was_emptied = false;           // The directory is still blank, and a former peer may have its cluster's data.
-  bool was_exchanged = false;         // The running member has found other files in the place of its own.
-  bool has_writes = false;            // The revision has moved.
-  uint64_t predecessor_id = 0;        // The directory that had served last at these peer URLs when this one was new.
-  uint64_t replaced_id = 0;           // The directory that has run here before this one, or zero.
-  uint64_t flags_id = 0;              // The cluster id that follows from --initial-cluster.
-  uint32_t consent = 0;               // A hash of --restore-from and --form-empty, or zero without them.
-  int64_t rollback_revision = 0;      // That of the last Rollback.
-  std::array<VolumePlace, 3> places;  // They are those of the data directory, its log and its state.
-  std::string data_dir = {};          // It is absolute.
-  std::string peer_urls = {};         // Those of the other members, with commas between them.
-  std::string ports = {};             // The member has listened on these. They have spaces between them.
-  std::string real_dir = {};          // It is `data_dir` after following the links that the start has found.
+  uint64_t applied_leader = 0;    // The process that has led that term, or zero.
+  bool was_forced = false;        // The start had --force-new-cluster.
+  int64_t started_at = 0;         // As in joining::Record.
+  int64_t revision = 0;           // It is older than `applied_index` if that comes from the tip.
+  bool has_served = false;        // The directory has applied an entry here, in any of its runs.
+  bool is_admitted = false;       // A founding has admitted the directory, so it may acknowledge entries.
+  bool was_emptied = false;       // The directory is still blank, and a former peer may have its cluster's data.
+  bool was_exchanged = false;     // The running member has found other files in the place of its own.
+  bool has_writes = false;        // The revision has moved.
+  uint64_t predecessor_id = 0;    // The directory that had served last at these peer URLs when this one was new.
+  uint64_t replaced_id = 0;       // The directory that has run here before this one, or zero.
+  uint64_t flags_id = 0;          // The cluster id that follows from --initial-cluster.
+  uint32_t consent = 0;           // A hash of --restore-from and --form-empty, or zero without them.
+  int64_t rollback_revision = 0;  // That of the last Rollback.
+  std::array<storage::VolumePlace, 3> places;    // They are those of the data directory, its log and its state.
+  std::string data_dir = {};                     // It is absolute.
+  std::string peer_urls = {};                    // Those of the other members, with commas between them.
+  std::string ports = {};                        // The member has listened on these. They have spaces between them.
+  std::string real_dir = {};                     // It is `data_dir` after following the links that the start has found.
   std::map<std::string, uint64_t> members = {};  // The directory ids of the other members, by name.
+
+  int64_t restored_revision() const { return rollback_revision != 0 ? revision : 0; }  // Zero without any rollback.
 };
 
 // The note shows a new member's first entries only after a moment, but its admission before them.

@@ -77,6 +77,7 @@ absl::Status BaseWriter::CheckRoom(const std::string& dir, uint64_t bytes, uint6
 
 absl::StatusOr<FileHeader> BaseWriter::Write(const Base& base) {
   const std::string dir = options_.command.empty() ? options_.dir : options_.spool_dir();
+  KEEL_RETURN_IF_ERROR(archive_.CheckMounted());
   KEEL_RETURN_IF_ERROR(storage::CreateDirs(dir));
   KEEL_ASSIGN_OR_RETURN(const auto reader, storage::SnapshotReader::Open(base.checkpoint_dir, storage::CheckStateFile));
   const std::string& owner = owner_.Claim(options_.disk, dir);  // That may free the room.

@@ -9,6 +9,7 @@
 #include "server/upkeep/archive/s3/objects.h"
 #include "storage/disk.h"
 #include "storage/encryption/envelope.h"
+#include "storage/mount_table.h"
 
 namespace keel::server::archive {
 namespace {
@@ -25,7 +26,14 @@ Location::Location(std::string name, Options options) : name_(std::move(name)), 
   if (s3::IsUrl(name_)) session_ = std::make_shared<s3::Session>(options_.cancelled);
 }
 
+absl::Status Location::CheckMounted() const {
+  const std::optional<std::string> pending =
+      is_bucket() || name_.empty() ? std::nullopt : storage::FindPendingMount({name_});
+  return pending.has_value() ? absl::UnavailableError(*pending) : absl::OkStatus();
+}
+
 absl::StatusOr<std::vector<std::string>> Location::List(const std::string& begin, const std::string& after) const {
+  KEEL_RETURN_IF_ERROR(CheckMounted());
   if (!is_bucket()) return storage::Disk::Real().List(name_);
   KEEL_ASSIGN_OR_RETURN(const s3::Address prefix, s3::ParsePrefix(name_));
   return s3::ListObjects(*session_, prefix, begin, after);

@@ -41,6 +41,9 @@ class Location {
   const Options& options() const { return options_; }
   bool is_bucket() const { return session_ != nullptr; }
 
+  // Fails if a directory's volume is not mounted. Its bare mount point may have stale files, and would hide new ones.
+  absl::Status CheckMounted() const;
+
   // Returns the names of the files, ascending. A missing directory is kNotFound. A missing bucket is not.
   // It may leave out the names that lack the beginning `begin`, or do not sort after `after`.
   absl::StatusOr<std::vector<std::string>> List(const std::string& begin = "", const std::string& after = "") const;

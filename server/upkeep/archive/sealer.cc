@@ -370,7 +370,8 @@ void Sealer::StartJob() {
   if (parts_.uploader->TakeDoubt()) pruned_at_ = absl::InfinitePast();
   const bool expires = options_.retention > absl::ZeroDuration();
   const bool is_due = retention_retry_.is_failing() || now - pruned_at_ >= RetentionPeriod(options_);
-  if (!options_.dir.empty() && is_due && retention_retry_.IsDue(now)) {
+  // In an outage a new base would make a bare mount point pass for the archive, which may have later writes.
+  if (!options_.dir.empty() && is_due && retention_retry_.IsDue(now) && parts_.timeline->was_confirmed()) {
     pruned_at_ = now;
     job.retention = {.origin = OwnOrigin(),
                      .taken_by = expires ? time_of_day - options_.retention : absl::InfinitePast(),

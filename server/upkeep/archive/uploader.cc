@@ -104,6 +104,7 @@ absl::Status Uploader::Store(const File& file) {
 }
 
 absl::Status Uploader::MoveToDirectory(const std::string& name) {
+  KEEL_RETURN_IF_ERROR(archive_.CheckMounted());
   KEEL_RETURN_IF_ERROR(storage::CreateDirs(options_.dir));
   const std::string path = absl::StrCat(options_.spool_dir(), "/", name);
   // Tries a rename first, which avoids the copy within one file system. An encrypted spool needs the copy.

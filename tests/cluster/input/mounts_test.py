@@ -75,6 +75,18 @@ class Mounts(Case):
         eventually(lambda: server.ctl("put", "a", "1").returncode == 0)
         self.assertEqual(["MEMBER" in os.listdir(name) for name in ("volume", "mount point")], [True, False])
 
+    def test_nothing_is_archived_into_a_mount_point_that_fstab_names(self):
+        server = Server(self, "--archive-dir=archive", "--archive-interval=100ms", "--form-empty")
+        for name in "volume", "archive":
+            os.mkdir(name)
+        write("fstab", f"none {os.getcwd()}/archive none nofail\n")
+        self.assertTrue(server.start(*after_mounting("--bind fstab /etc/fstab")), server.log())
+        server.do("put", "a", "1")
+        eventually(lambda: "archive/, which is not mounted" in server.log())
+        self.inside(server, "mount", "--bind", "volume", "archive")
+        eventually(lambda: glob.glob("volume/*.base") and glob.glob("volume/*.piece"))
+        self.assertEqual(os.listdir("archive"), [])
+
     def test_a_start_on_a_full_disk_waits_for_room(self):
         server = self.started()
         server.do("put", "a", "1")

@@ -937,8 +937,34 @@ class ArchiveBranchTest(OutageCase):
         c.stop()
         self.launch(c)
         self.advice("gone back .*but the archive reaches", c)
-        self.archive("b", 1, c)
+        self.wait(lambda: c.metric("keel_archive_lag_seconds") == 0)
+        c.stop()
+        for member in a, b:
+            member.launch()
+        advice = self.advice(r"(?s).*what to do: bring back.*a mistaken restore or recovery.*--recover=", a, b)[0]
+        self.assertNotIn("restore the --archive-dir", advice)
+        kill(a, b)
+        self.archive("b", 1, *self.launch(c))
         self.assertEqual(self.branches(), [["a", "x"], ["a", "b"]])
+
+    def test_doctor_says_that_a_forced_start_has_not_read_the_archive(self):
+        a, b = self.launch(*self.static(2, *self.FLAGS))
+        self.archive("a", 1, a, b)
+        kill(a, b)
+        os.rename("archive", "unmounted")
+        a.set("--force-new-cluster")
+        self.advice("gone back .*could not read the archive", *self.launch(a))
+
+    def test_doctor_says_that_a_restored_archive_is_older_than_the_member(self):
+        (a,) = self.launch(*self.members(1, *QUICK, *self.FLAGS, size=1))
+        self.archive("a", 1, a)
+        a.stop()
+        shutil.copytree("archive", "stale")
+        self.archive("later", 1, *self.launch(a))
+        a.stop()
+        lose(a)
+        a.set("--restore-from=stale", "--archive-dir=")
+        self.advice("the archive of --restore-from ends at revision", *self.launch(a))
 
     def test_a_forced_start_passes_over_archived_entries_without_writes(self):
         a, b, c = self.launch(*self.static(3, *self.FLAGS))
@@ -973,6 +999,11 @@ class ArchiveBranchTest(OutageCase):
         token = self.advice(r"--recover=\S+(?<!-u)-\d{12}", c)[0]
         kill(c)
         os.rename("archive", "unmounted")
+        os.mkdir("archive")
+        c.launch()
+        self.advice("has not been read", c)
+        self.assertEqual(glob.glob("archive/*.base"), [])
+        c.stop()
         c.set(token)
         c.launch()
         self.says(c, "the token waits for an archive")

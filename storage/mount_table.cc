@@ -1,4 +1,4 @@
-#include "server/member/start/mount_table.h"
+#include "storage/mount_table.h"
 
 #include <mntent.h>
 #include <sys/stat.h>
@@ -18,7 +18,7 @@
 #include "absl/strings/str_split.h"
 #include "base/links.h"
 
-namespace keel::server {
+namespace keel::storage {
 namespace {
 
 // Returns the mount points, each with a final slash. The result is empty if the table cannot be read.
@@ -184,4 +184,4 @@ std::optional<std::string> FindPendingMount(const std::vector<std::string>& dirs
   return std::nullopt;
 }
 
-}  // namespace keel::server
+}  // namespace keel::storage

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-namespace keel::server {
+namespace keel::storage {
 
 // Returns advice for the operator if /etc/fstab or a mount unit of systemd puts one of `dirs` on a volume that is not
 // mounted.
@@ -41,4 +41,4 @@ bool IsTmpfsCovered(const VolumePlace& noted, const std::string& dir);
 std::ostream& operator<<(std::ostream& text, const VolumePlace& place);
 std::istream& operator>>(std::istream& text, VolumePlace& place);
 
-}  // namespace keel::server
+}  // namespace keel::storage
