@@ -80,13 +80,28 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
       absl::StrCat(catalog.dir, " holds the histories of more than one cluster; choose one with --history: ", all));
 }
 
+// A member repeats its note in a volume that is mounted late, and which hides the files.
+absl::Status CheckHasEndOf(const LossNote& note, const Catalog& catalog) {
+  const auto may_be_end = [&note](const ArchiveFile& file) {
+    return !file.is_usable() || EndRevision(&file) == note.revision;
+  };
+  for (const History& history : catalog.histories) {
+    if (std::ranges::any_of(history.files, may_be_end)) return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(absl::StrCat(
+      "this time names lost writes up to revision ", note.revision, ", but ", catalog.dir,
+      " lacks their files; copy those into it, from under its mount point if the volume was mounted late"));
+}
+
 // The time of a note of lost writes selects their branch.
 absl::Status KeepFilesUntil(Selection* selection, Catalog* catalog) {
   const absl::Time time = selection->archived_by;
   if (catalog->histories.empty()) return absl::OkStatus();
   std::optional<LostSide> side;
   for (const LossNote& note : catalog->losses) {
-    if (!note.is_accepted && note.archived_by == time && !side.has_value()) side = FindSideOfLoss(*catalog, note);
+    if (note.is_accepted || note.archived_by != time || side.has_value()) continue;
+    KEEL_RETURN_IF_ERROR(CheckHasEndOf(note, *catalog));
+    side = FindSideOfLoss(*catalog, note);
   }
   if (side.has_value() && selection->history.empty()) selection->history = IdText(BranchIdOf(*side->end));
   for (History& history : catalog->histories) {

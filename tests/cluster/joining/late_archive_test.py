@@ -160,6 +160,8 @@ class LateArchiveTest(ArchiveCase):
         bring_archive_back(a)
         self.assertEqual(self.restored_keys(self.finds(reached, a)), ["early", "kept"])
         self.wait(lambda: len(glob.glob("archive/*.base")) > 1)
+        pathlib.Path("archive", "lost-" + "1" * 16 + "-1-2000000-999-" + "1" * 16 + ".found").touch()
+        self.assertIn("lacks their files", run(KEELCTL, "restore", "--from=archive", "--archived-by=@2", "--data-dir=x").text)
         self.assertIn("name a later time", run(KEELCTL, "restore", "--from=archive", "--archived-by=@1", "--data-dir=x").text)
 
     def test_a_standing_finding_does_not_hide_the_next_loss(self):
