@@ -223,8 +223,8 @@ bool HasContestedSides(const joining::Standing& member) {
 }
 
 bool MayWaitForArchive(const joining::Standing& member) {
-  return (member.is_set_back() || member.is_superseded()) &&
-         (member.archive_has_later_history() || member.archived_index() > member.last_index());
+  const bool has_more = member.archive_has_later_history() || member.archived_index() > member.last_index();
+  return member.superseded_start() != 0 || ((member.is_set_back() || member.is_superseded()) && has_more);
 }
 
 void WeighLosses(const Fellows& fellows, const Survey& survey, const std::string& token_file, WayOut* way) {

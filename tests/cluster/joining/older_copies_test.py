@@ -947,13 +947,20 @@ class ArchiveBranchTest(OutageCase):
         self.archive("b", 1, *self.launch(c))
         self.assertEqual(self.branches(), [["a", "x"], ["a", "b"]])
 
-    def test_doctor_says_that_a_forced_start_has_not_read_the_archive(self):
-        a, b = self.launch(*self.static(2, *self.FLAGS))
-        self.archive("a", 1, a, b)
-        kill(a, b)
+    def test_doctor_says_that_a_forced_start_has_not_read_the_archive_and_how_to_undo_it(self):
+        a, b, c = self.launch(*self.static(3, *self.FLAGS))
+        self.archive("a", 1, a, b, c)
+        kill(a)
+        self.archive("x", 10, b, c)
+        kill(b, c)
         os.rename("archive", "unmounted")
         a.set("--force-new-cluster")
         self.advice("gone back .*could not read the archive", *self.launch(a))
+        self.wait(lambda: glob.glob("archive/*.base") and a.metric("keel_archive_lag_seconds") == 0)
+        a.stop()
+        for member in b, c:
+            member.launch()
+        self.advice("a mistaken restore or recovery.*start the members once without --archive-dir", b, c)
 
     def test_doctor_says_that_a_restored_archive_is_older_than_the_member(self):
         (a,) = self.launch(*self.members(1, *QUICK, *self.FLAGS, size=1))
