@@ -201,7 +201,8 @@ TEST(JoiningSimTest, OneClusterFormsAndHeals) {
   for (const char* const what :
        {"crashes", "founds", "admits", "admits an observer", "replaces", "repeats an id", "hands over",
         "the member has been removed", "recovers", "accepts a loss", "is repaired", "copies a state", "is copied",
-        "is set back", "the data directory is an older copy", "the cluster has been recovered from another directory"}) {
+        "is set back", "the data directory is an older copy",
+        "the cluster has been recovered from another directory"}) {
     std::cout << what << ": " << counts[what] << "\n";
     EXPECT_GT(counts[what], 0);
   }
