@@ -15,7 +15,7 @@ import unittest
 
 from backups import restore_flags
 from harness import KEELCTL, KEELD, SOURCE, b64, eventually, must, read, released
-from kinds import KINDS, Refused
+from kinds import KINDS, Ephemeral, Refused
 from protocols import LayersCase, Member
 
 TABLE = """
@@ -281,7 +281,10 @@ class TableTest(LayersCase):
             member.do("locks", "break", name, "--yes", "--no-wait")
 
         def broken(kind):
-            self.is_deposed(kind)
+            if isinstance(kind, Ephemeral):  # Its client is only disconnected while the node remains.
+                self.assertRaises(ConnectionError, member.session, of=kind.client)
+            else:
+                self.is_deposed(kind)
             self.assertEqual(kind.read(member), kind.before)
 
         self.check_row(broken=broken)
