@@ -15,7 +15,7 @@ SOURCES = {
 BELOW_STORE = ["base", "certificate", "proto", "raft", "storage", "server/transport", "server/cluster"]
 # A user of the Store may include only the Store, its value types, and some pure functions.
 STORE_HEADERS = "store caller metrics member_activity request_timeline rights/needs apply/request_check auth/password"
-STORE_HEADERS += " apply/command_family apply/families apply/overlay handlers lease/lease_bar read/revision_times undone"
+STORE_HEADERS += " apply/command_family apply/families apply/overlay broken_key handlers lease/lease_bar read/revision_times undone"
 ON_STORE = ["base", "proto", "storage/revision.h", "storage/state"]
 ON_STORE += [f"server/store/{name}.h" for name in STORE_HEADERS.split()]
 FRONT_END = [*ON_STORE, "server/transport", "server/recipes/locks.h"]

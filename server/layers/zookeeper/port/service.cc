@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "server/layers/zookeeper/model/family.h"
 #include "server/layers/zookeeper/port/conversation.h"
-#include "server/store/lease/lease_bar.h"
+#include "server/store/broken_key.h"
 #include "server/store/undone.h"
 
 namespace keel::server::zookeeper {
@@ -135,15 +135,14 @@ bool Service::HasRolledBackSession(const TreeView& tree) {
 
 bool Service::KeepsReusableNode(const TreeView& tree, int64_t session) const {
   Overlay keys(tree.keys.get());
-  const storage::LeaseId id(keys.Get(LeaseKey(session)).value_or(Overlay::Stored()).lease);
-  const std::optional<storage::LeaseRecord> lease = (*store_.Read(Caller::Internal(), {}))->Lease(id);
-  if (lease.has_value() && !IsBarred(*lease)) return false;
+  const int64_t lease = keys.Get(LeaseKey(session)).value_or(Overlay::Stored()).lease;
+  const std::optional<int64_t> broken = FindBrokenKey(store_, lease);
+  if (!broken.has_value()) return false;
   int nodes = 0;
   bool is_reusable = false;
   keys.ForEach(EphemeralPrefix(session), [&](std::string_view path) {
     const int64_t created = keys.Get(NodeKey(path)).value_or(Overlay::Stored()).create;
-    const bool is_broken = lease.has_value() && lease->remaining_ttl == BarredTtlFor(created);
-    is_reusable = ++nodes > 1 || !is_broken || !HasSequence(path);
+    is_reusable = ++nodes > 1 || created != *broken || !HasSequence(path);
     return !is_reusable;
   });
   return is_reusable || !keys.status().ok();
