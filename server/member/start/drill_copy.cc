@@ -15,9 +15,9 @@
 #include "server/member/joining/join_file.h"
 #include "server/member/joining/shorthands.h"
 #include "server/member/repair/damage_note.h"
-#include "server/member/start/cache_folder.h"
 #include "server/member/start/last_place.h"
 #include "server/member/start/volume_note.h"
+#include "storage/cache_folder.h"
 #include "storage/data_files.h"
 #include "storage/disk.h"
 #include "storage/log_claim.h"
@@ -142,17 +142,17 @@ absl::StatusOr<std::unique_ptr<DrillCopy>> DrillCopy::Make(Config config) {
   if (files.empty())
     return absl::FailedPreconditionError(absl::StrCat("data directory ", source, " holds no member for --drill"));
 
-  if (const std::string given = GivenCacheFolder().value_or(kCacheParent);
+  if (const std::string given = storage::GivenCacheFolder().value_or(storage::kCacheParent);
       storage::RealDir(given).starts_with(storage::RealDir(source))) {
     return absl::FailedPreconditionError(absl::StrCat("--drill only reads --data-dir, but would make its copy in ",
                                                       given, "; set CACHE_DIRECTORY to a folder elsewhere"));
   }
-  const absl::StatusOr<std::string> cache = CacheFolder(/*creates=*/true);
+  const absl::StatusOr<std::string> cache = storage::CacheFolder(/*creates=*/true);
   if (!cache.ok()) {
     return absl::FailedPreconditionError(absl::StrCat("--drill has no place for its copy: ", cache.status().message(),
                                                       "; set CACHE_DIRECTORY to a folder that it may write in"));
   }
-  const std::string name = kDrillPrefix + CacheNameOf(config);
+  const std::string name = kDrillPrefix + NoteStemOf(config);
   RemoveAbandonedDrills(*cache, name);
   KEEL_ASSIGN_OR_RETURN(auto folder, storage::DataDir::Open(absl::StrCat(*cache, "/", name)));
   std::unique_ptr<DrillCopy> copy(new DrillCopy(std::move(folder)));

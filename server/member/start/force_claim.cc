@@ -7,8 +7,8 @@
 #include "proto/founding.pb.h"
 #include "server/cluster/founding/record_file.h"
 #include "server/member/joining/join_file.h"
-#include "server/member/start/cache_folder.h"
 #include "server/member/start/volume_note.h"
+#include "storage/cache_folder.h"
 #include "storage/data_files.h"
 #include "storage/state/beginning.h"
 
@@ -28,9 +28,9 @@ std::string AddressMarkOf(const Config& config) {
 // Returns true if a start since the member's last one may have had the flag, and has not got at the directory.
 bool HasStrayClaim(const Config& config, const joining::Record& record) {
   const absl::Time started_at = absl::FromUnixMicros(record.started_at());
-  const absl::Time unread_at = ModifiedAt(CachePathOf(kUnreadSettingsMark));
-  return ModifiedAt(CachePathOf(AddressMarkOf(config))) > started_at ||
-         (!config.settings_file.empty() && unread_at > std::max(started_at, ModifiedAt(config.settings_file)));
+  const absl::Time unread_at = storage::ModifiedAt(storage::CachePathOf(kUnreadSettingsMark));
+  return storage::ModifiedAt(storage::CachePathOf(AddressMarkOf(config))) > started_at ||
+         (!config.settings_file.empty() && unread_at > std::max(started_at, storage::ModifiedAt(config.settings_file)));
 }
 
 // Versions before 0.4 do not note the flag. It leaves a founding by this member alone, on data that was there before.
@@ -57,11 +57,11 @@ bool ClaimForce(const Config& config) {
   const joining::Record record = file.record();
   const bool was_forced = record.was_forced() || ReadVolumeNote(config).value_or(VolumeNote()).was_forced ||
                           (forces && (HasStrayClaim(config, record) || MayBeFromOlderVersion(config, record)));
-  if (!forces) ::unlink(CachePathOf(AddressMarkOf(config)).c_str());
+  if (!forces) ::unlink(storage::CachePathOf(AddressMarkOf(config)).c_str());
   const std::string& owner = record.last_name().empty() ? record.name() : record.last_name();
   const bool is_in_use = (forces || was_forced) && storage::DataDir::IsInUse(config.data_dir);
   const bool is_stray = !has_record || is_in_use || (!owner.empty() && owner != config.name);
-  if (forces && is_stray) WriteCacheFile(AddressMarkOf(config), "").IgnoreError();
+  if (forces && is_stray) storage::WriteCacheFile(AddressMarkOf(config), "").IgnoreError();
   if ((!forces && !was_forced) || is_in_use) return false;
   if (forces && was_forced) {
     KEEL_LOG_WARN(
@@ -81,6 +81,6 @@ void SpendForce(Config config) {
     KEEL_LOG_WARN("this failed start has used --force-new-cluster up; to use it again, start once without it");
 }
 
-void NoteUnreadSettings() { WriteCacheFile(kUnreadSettingsMark, "").IgnoreError(); }
+void NoteUnreadSettings() { storage::WriteCacheFile(kUnreadSettingsMark, "").IgnoreError(); }
 
 }  // namespace keel::server

@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "base/small_file.h"
-#include "server/member/start/cache_folder.h"
+#include "storage/cache_folder.h"
 #include "storage/disk.h"
 
 namespace keel::server {
@@ -13,7 +13,7 @@ namespace {
 
 constexpr char kTipExtension[] = ".tip";
 
-std::string TipNameOf(const Config& config) { return CacheNameOf(config) + kTipExtension; }
+std::string TipNameOf(const Config& config) { return NoteStemOf(config) + kTipExtension; }
 
 std::string EncodeTip(int64_t started_at, uint64_t index, uint64_t term, uint64_t leader) {
   std::string bytes;
@@ -26,7 +26,8 @@ std::string EncodeTip(int64_t started_at, uint64_t index, uint64_t term, uint64_
 }  // namespace
 
 void MakeNoteTip(const Config& config) {
-  if (::access(CachePathOf(TipNameOf(config)).c_str(), F_OK) != 0) WriteCacheFile(TipNameOf(config), "").IgnoreError();
+  if (::access(storage::CachePathOf(TipNameOf(config)).c_str(), F_OK) != 0)
+    storage::WriteCacheFile(TipNameOf(config), "").IgnoreError();
 }
 
 void AddNoteTip(VolumeNote* note) {
@@ -41,7 +42,7 @@ void AddNoteTip(VolumeNote* note) {
 }
 
 NoteTipWriter::NoteTipWriter(const Config& config, int64_t started_at)
-    : path_(CachePathOf(TipNameOf(config))), started_at_(started_at) {}
+    : path_(storage::CachePathOf(TipNameOf(config))), started_at_(started_at) {}
 
 // The file is opened each time, because a cleanup may have removed it, and the next note then makes it again.
 void NoteTipWriter::Write(const joining::Ancestry::Term& newest) const {

@@ -10,7 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "base/small_file.h"
 #include "server/member/returning_member.h"
-#include "server/member/start/cache_folder.h"
+#include "storage/cache_folder.h"
 #include "storage/mount_table.h"
 
 namespace keel::server {
@@ -28,7 +28,7 @@ bool AreOfSeparateRuns(const std::string& dir, const std::string& other) {
 }
 
 std::string PathListOf(const Config& config) {
-  return CacheNameOf(absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ",")) + ".paths";
+  return storage::CacheNameOf(absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ",")) + ".paths";
 }
 
 struct ListedPath {
@@ -39,7 +39,7 @@ struct ListedPath {
 };
 
 std::vector<ListedPath> ReadPathList(const Config& config) {
-  std::istringstream text(ReadSmallFile(CachePathOf(PathListOf(config))).value_or(""));
+  std::istringstream text(ReadSmallFile(storage::CachePathOf(PathListOf(config))).value_or(""));
   std::vector<ListedPath> paths;
   for (ListedPath path; text >> path.note_name >> path.directory_id;) paths.push_back(path);
   return paths;
@@ -47,12 +47,12 @@ std::vector<ListedPath> ReadPathList(const Config& config) {
 
 // Returns the member's own note, and those of other data directories that have run at its peer URLs, newest first.
 std::vector<VolumeNote> NotesOfPlace(const Config& config) {
-  const std::string own = CacheNameOf(config);
+  const std::string own = NoteStemOf(config);
   std::vector<ListedPath> paths = ReadPathList(config);
   if (std::ranges::count(paths, own, &ListedPath::note_name) == 0) paths.push_back({own});
   std::vector<VolumeNote> notes;
   for (const auto& [name, _] : paths) {
-    std::optional<VolumeNote> note = ReadVolumeNoteAt(CachePathOf(name + kVolumeNoteExtension));
+    std::optional<VolumeNote> note = ReadVolumeNoteAt(storage::CachePathOf(name + kVolumeNoteExtension));
     if (note.has_value() && (name == own || !AreOfSeparateRuns(storage::AbsoluteDir(config.data_dir), note->data_dir)))
       notes.push_back(*std::move(note));
   }
@@ -76,21 +76,22 @@ bool GoesOnFrom(const VolumeNote& note, uint64_t directory_id) {
 
 void NotePath(const Config& config, uint64_t directory_id) {
   std::vector<ListedPath> paths = ReadPathList(config);
-  const ListedPath own{CacheNameOf(config), directory_id};
+  const ListedPath own{NoteStemOf(config), directory_id};
   if (!paths.empty() && paths.front() == own) return;
   std::erase_if(paths, [&own](const ListedPath& path) { return path.note_name == own.note_name; });
   paths.insert(paths.begin(), own);
   paths.resize(std::min(paths.size(), kPathsPerPlaceMax));
   std::string text;
   for (const ListedPath& path : paths) absl::StrAppend(&text, path.note_name, " ", path.directory_id, "\n");
-  WriteCacheFile(PathListOf(config), text).IgnoreError();  // The note has logged any failure.
+  storage::WriteCacheFile(PathListOf(config), text).IgnoreError();  // The note has logged any failure.
 }
 
 uint64_t DirectoryOfRemovedNote(const Config& config) {
   const std::vector<ListedPath> paths = ReadPathList(config);
-  const auto own = std::ranges::find(paths, CacheNameOf(config), &ListedPath::note_name);
-  const bool is_removed = own != paths.end() &&
-                          absl::IsNotFound(ReadSmallFile(CachePathOf(own->note_name + kVolumeNoteExtension)).status());
+  const auto own = std::ranges::find(paths, NoteStemOf(config), &ListedPath::note_name);
+  const bool is_removed =
+      own != paths.end() &&
+      absl::IsNotFound(ReadSmallFile(storage::CachePathOf(own->note_name + kVolumeNoteExtension)).status());
   return is_removed ? own->directory_id : 0;
 }
 

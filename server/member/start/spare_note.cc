@@ -5,25 +5,27 @@
 #include "absl/strings/str_cat.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
-#include "server/member/start/cache_folder.h"
+#include "storage/cache_folder.h"
 #include "storage/mount_table.h"
 
 namespace keel::server {
 namespace {
 
 absl::StatusOr<std::string> SpareFolder(const Config& config, bool creates) {
-  if (GivenCacheFolder().has_value()) return PrivateFolderIn(kCacheParent, creates);
-  if (storage::RealDir(config.data_dir).starts_with("/var/")) return PrivateFolderIn("/tmp", creates);
+  if (storage::GivenCacheFolder().has_value()) return storage::PrivateFolderIn(storage::kCacheParent, creates);
+  if (storage::RealDir(config.data_dir).starts_with("/var/")) return storage::PrivateFolderIn("/tmp", creates);
   return absl::NotFoundError("no mount can cover both the data and the notes");
 }
 
 // Programs that give each run a folder of its own must not see the notes of other runs.
 std::string SpareNameOf(const Config& config) {
-  return CacheNameOf(storage::AbsoluteDir(GivenCacheFolder().value_or(kCacheParent)) + CacheNameOf(config)) + ".spare";
+  return storage::CacheNameOf(storage::AbsoluteDir(storage::GivenCacheFolder().value_or(storage::kCacheParent)) +
+                              NoteStemOf(config)) +
+         ".spare";
 }
 
 std::optional<storage::VolumePlace> PlaceOfNotes() {
-  return storage::FindVolumePlace(GivenCacheFolder().value_or(kCacheParent));
+  return storage::FindVolumePlace(storage::GivenCacheFolder().value_or(storage::kCacheParent));
 }
 
 }  // namespace
@@ -34,7 +36,7 @@ absl::Status WriteSpareNote(const Config& config, const std::string& text) {
   if (!place.has_value()) return absl::UnavailableError("the kernel does not list the mounts");
   std::ostringstream spare;
   spare << *place << "\n" << text;
-  return WriteCacheFileIn(folder, SpareNameOf(config), spare.str());
+  return storage::WriteCacheFileIn(folder, SpareNameOf(config), spare.str());
 }
 
 std::optional<SpareNote> ReadSpareNote(const Config& config) {

@@ -15,17 +15,17 @@
 #include "server/cluster/peer/ancestry.h"
 #include "server/member/bootstrap.h"
 #include "server/member/member_ports.h"
-#include "server/member/start/cache_folder.h"
 #include "server/member/start/note_tip.h"
 #include "server/member/start/other_paths.h"
 #include "server/member/start/spare_note.h"
+#include "storage/cache_folder.h"
 
 namespace keel::server {
 namespace {
 
 constexpr std::array<const char*, 3> kVolumeParts = {"", "/log", "/state"};
 
-std::string NoteNameOf(const Config& config) { return CacheNameOf(config) + kVolumeNoteExtension; }
+std::string NoteNameOf(const Config& config) { return NoteStemOf(config) + kVolumeNoteExtension; }
 
 absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
   std::ostringstream text;
@@ -38,7 +38,7 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
        << std::quoted(note.peer_urls) << " " << std::quoted(note.ports) << " " << std::quoted(note.real_dir) << "\n";
   for (const storage::VolumePlace& place : note.places) text << place << "\n";
   for (const auto& [name, directory_id] : note.members) text << std::quoted(name) << " " << directory_id << "\n";
-  absl::Status written = WriteCacheFile(NoteNameOf(config), text.str());
+  absl::Status written = storage::WriteCacheFile(NoteNameOf(config), text.str());
   if (written.ok()) MakeNoteTip(config);
   WriteSpareNote(config, text.str()).IgnoreError();  // Only a second accident would need it.
   return written;
@@ -61,7 +61,7 @@ std::optional<VolumeNote> ParseVolumeNote(const std::string& path, const std::st
 
 // Returns the note of the member's last start, also if that was on a tmpfs.
 std::optional<VolumeNote> ReadNoteOrSpare(const Config& config) {
-  const std::string path = CachePathOf(NoteNameOf(config));
+  const std::string path = storage::CachePathOf(NoteNameOf(config));
   std::optional<VolumeNote> note = ParseVolumeNote(path, ReadSmallFile(path).value_or(""));
   const SpareNote found = ReadSpareNote(config).value_or(SpareNote());
   std::optional<VolumeNote> spare = ParseVolumeNote(found.path, found.text);
@@ -168,6 +168,11 @@ WrongVolume ChoiceOfCluster(const Config& config, const VolumeNote& note) {
 
 }  // namespace
 
+// Members in sandboxes of one host may have the same path.
+std::string NoteStemOf(const Config& config) {
+  return storage::CacheNameOf(storage::AbsoluteDir(config.data_dir) + config.name);
+}
+
 std::optional<VolumeNote> ReadVolumeNoteAt(const std::string& path) { return WithTip(ReadWithoutTip(path)); }
 
 std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
@@ -176,7 +181,7 @@ std::optional<VolumeNote> ReadVolumeNote(const Config& config) {
 
 std::vector<VolumeNote> ReadAllVolumeNotes() {
   std::vector<VolumeNote> notes;
-  for (const std::filesystem::path& path : ListCacheFiles(kVolumeNoteExtension)) {
+  for (const std::filesystem::path& path : storage::ListCacheFiles(kVolumeNoteExtension)) {
     if (std::optional<VolumeNote> note = ReadWithoutTip(path); note.has_value()) notes.push_back(*std::move(note));
   }
   return notes;
@@ -263,7 +268,7 @@ void NoteProgress(const Config& config, const storage::MemberIdentity& identity,
                   const joining::Ancestry& ancestry) {
   std::optional<VolumeNote> note = ReadNoteOrSpare(config);
   if (!note.has_value() || note->directory_id != identity.directory_id) return;
-  const bool is_spare = note->path != CachePathOf(NoteNameOf(config));
+  const bool is_spare = note->path != storage::CachePathOf(NoteNameOf(config));
   if (Advance(store, ancestry, &*note) || is_spare)
     WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
   if (is_spare) NotePath(config, identity.directory_id);
@@ -283,7 +288,7 @@ bool NoteForce(const Config& config) {
 
 bool IsRestoreFromBefore(absl::Time time, const Config& config) {
   const auto identity = storage::DataDir::ReadIdentity(config.data_dir).value_or(std::nullopt);
-  const absl::Time made = ModifiedAt(absl::StrCat(config.data_dir, "/", storage::kIdentityName));
+  const absl::Time made = storage::ModifiedAt(absl::StrCat(config.data_dir, "/", storage::kIdentityName));
   return identity.has_value() && identity->starts == 0 && made != absl::InfinitePast() && made < time;
 }
 
@@ -302,7 +307,7 @@ std::optional<WrongVolume> FindWrongVolume(const Config& config, const VolumeNot
   }
   // A fresh restore has never been started. It is the operator's will, unless the member has gone on since it was made,
   // as a process that has not been stopped for it always has.
-  const absl::Time ran_until = found.has_run ? absl::InfiniteFuture() : ModifiedAt(note.path);
+  const absl::Time ran_until = found.has_run ? absl::InfiniteFuture() : storage::ModifiedAt(note.path);
   const bool is_foreign = !is_same && !IsOfBlankStart(note) &&
                           (found.starts > 0 || (note.has_served && IsRestoreFromBefore(ran_until, config)));
   const bool is_other_cluster = is_foreign && found.founding_id != note.founding_id;

@@ -3,7 +3,7 @@
 // A member notes outside its data directory on which volumes it has run, and how far. Without the note, a volume that
 // is not mounted would look like a first start or a lost log, and an old copy on another one like the member's data.
 //
-// The note is a text file in the CacheFolder(). Its first line has the numbers and the four texts of a VolumeNote,
+// The note is a text file in storage::CacheFolder(). Its first line has the numbers and the four texts of a VolumeNote,
 // the next three have a storage::VolumePlace each, and the others a member. It may have a copy (spare_note.h) and a tip
 // (note_tip.h).
 
@@ -59,6 +59,9 @@ struct VolumeNote {
 
 // The note shows a new member's first entries only after a moment, but its admission before them.
 inline bool MayHaveServed(const VolumeNote& note) { return note.has_served || note.is_admitted; }
+
+// Returns the stem of this member's names in the folder of the notes. It follows from --name and --data-dir.
+std::string NoteStemOf(const Config& config);
 
 // Returns nullopt if the member has no note that can be read.
 std::optional<VolumeNote> ReadVolumeNote(const Config& config);

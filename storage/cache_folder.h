@@ -9,9 +9,8 @@
 #include <vector>
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "server/member/config.h"
 
-namespace keel::server {
+namespace keel::storage {
 
 inline constexpr char kCacheParent[] = "/var/tmp";
 
@@ -21,8 +20,7 @@ std::optional<std::string> GivenCacheFolder();
 // Returns the folder keel-UID in `parent`. Fails if another user could write in it.
 absl::StatusOr<std::string> PrivateFolderIn(const std::string& parent, bool creates);
 
-// Returns the stem of this member's names in that folder. It follows from --name and the path of --data-dir.
-std::string CacheNameOf(const Config& config);
+// Returns a stem for the names of files that are about `text`.
 std::string CacheNameOf(const std::string& text);
 
 // Returns the path of a file in that folder, or an empty string if there is no such folder.
@@ -35,4 +33,4 @@ absl::Status WriteCacheFileIn(const std::string& folder, const std::string& name
 // Returns the infinite past if the file cannot be found.
 absl::Time ModifiedAt(const std::string& path);
 
-}  // namespace keel::server
+}  // namespace keel::storage

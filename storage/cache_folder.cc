@@ -1,4 +1,4 @@
-#include "server/member/start/cache_folder.h"
+#include "storage/cache_folder.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -11,9 +11,8 @@
 #include "base/sha256.h"
 #include "base/status_macros.h"
 #include "storage/disk.h"
-#include "storage/mount_table.h"
 
-namespace keel::server {
+namespace keel::storage {
 namespace {
 
 constexpr size_t kCacheFilesMax = 1000;
@@ -59,7 +58,7 @@ absl::StatusOr<std::string> PrivateFolderIn(const std::string& parent, bool crea
 absl::StatusOr<std::string> CacheFolder(bool creates) {
   const std::optional<std::string> given = GivenCacheFolder();
   if (!given.has_value()) return PrivateFolderIn(kCacheParent, creates);
-  if (creates) KEEL_RETURN_IF_ERROR(storage::CreateDirs(*given));
+  if (creates) KEEL_RETURN_IF_ERROR(CreateDirs(*given));
   return *given;
 }
 
@@ -67,11 +66,6 @@ std::string CacheNameOf(const std::string& text) {
   Sha256 hash;
   hash.Update(text);
   return absl::BytesToHexString(hash.Finish().substr(0, 8));
-}
-
-// Members in sandboxes of one host may have the same path.
-std::string CacheNameOf(const Config& config) {
-  return CacheNameOf(storage::AbsoluteDir(config.data_dir) + config.name);
 }
 
 std::string CachePathOf(const std::string& name) {
@@ -96,10 +90,10 @@ absl::Status WriteCacheFile(const std::string& name, const std::string& content)
 absl::Status WriteCacheFileIn(const std::string& folder, const std::string& name, const std::string& content) {
   const std::string path = absl::StrCat(folder, "/", name);
   const bool is_new = ::access(path.c_str(), F_OK) != 0;
-  KEEL_RETURN_IF_ERROR(storage::ReplaceFile(storage::Disk::Real(), path, content));
+  KEEL_RETURN_IF_ERROR(ReplaceFile(Disk::Real(), path, content));
   if (is_new) RemoveOldestCacheFiles(folder, std::filesystem::path(name).extension());
   // The sticky bit keeps systemd from removing the file when it is old.
   return ::chmod(path.c_str(), S_ISVTX | S_IRUSR | S_IWUSR) == 0 ? absl::OkStatus() : absl::ErrnoToStatus(errno, path);
 }
 
-}  // namespace keel::server
+}  // namespace keel::storage
