@@ -8,6 +8,7 @@
 #include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/known_log.h"
 #include "server/upkeep/archive/options.h"
+#include "server/upkeep/archive/place_note.h"
 
 namespace keel::server {
 namespace {
@@ -95,8 +96,8 @@ std::optional<archive::Position> FindCommonEnd(const archive::Location& place,
 
 uint64_t FindSpooledIndex(const std::string& data_dir) {
   uint64_t index = 0;
-  const archive::Location spool(data_dir + "/" + archive::kSpoolName);
-  for (const std::string& text : spool.List("").value_or(std::vector<std::string>())) {
+  const std::string spool = data_dir + "/" + archive::kSpoolName;
+  for (const std::string& text : storage::Disk::Real().List(spool).value_or(std::vector<std::string>())) {
     const std::optional<archive::FileName> name = archive::FileName::Parse(text);
     if (name.has_value() && name->kind == archive::FileKind::kPiece) index = std::max(index, name->last_index);
   }
@@ -121,6 +122,7 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   });
   if (!catalog.ok() && !absl::IsNotFound(catalog.status())) return std::nullopt;
   if (!catalog.ok() || catalog->histories.empty()) return ArchiveReach{.has_files = false, .has_base = false};
+  has_base = has_base && !archive::LacksNotedBase(question.place);
   // Each header costs a request to a bucket.
   const bool may_fill_gap = question.wanted_through > raft::Index() && named_index > question.wanted_after.value();
   if (named_index <= question.held_index && !may_fill_gap && !has_strangers) {

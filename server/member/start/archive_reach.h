@@ -16,7 +16,7 @@ struct ArchiveReach {
   bool has_later_history = false;  // As Standing.archive_has_later_history.
   std::shared_ptr<const storage::LogRun> wanted = nullptr;  // The first of the wanted entries. It may be null.
   bool has_files = true;
-  bool has_base = true;  // Pieces alone restore nothing, and may lie in a bare mount point.
+  bool has_base = true;  // It has any, and the one that this host has noted. Otherwise it may be another volume.
   uint64_t term = 0;     // As Standing.archived_term.
   int64_t revision = 0;  // The highest one of the branch that wrote last. It is set if the question has no directories.
   bool is_contested = false;  // As Standing.archive_is_contested.

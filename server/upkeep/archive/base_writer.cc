@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/upkeep/archive/place_note.h"
 #include "server/upkeep/archive/s3/objects.h"
 #include "storage/snapshot/snapshot_stream.h"
 #include "storage/state/file_check.h"
@@ -62,6 +63,8 @@ absl::StatusOr<Pruned> BaseWriter::Prune(const RetentionRule& rule) {
     KEEL_RETURN_IF_ERROR(archive_.ProbeRemoval());
   absl::StatusOr<Pruned> pruned = PruneMember(archive_, rule);
   has_pruned_ = pruned.ok();
+  if (pruned.ok() && pruned->has_base() && !archive_.is_bucket())
+    NotePlace(options_.dir, pruned->last_base, /*is_new=*/false);
   return pruned;
 }
 
@@ -88,7 +91,9 @@ absl::StatusOr<FileHeader> BaseWriter::Write(const Base& base) {
   const auto append = [&file](std::string_view chunk) { return file->Append(chunk); };
   KEEL_ASSIGN_OR_RETURN(FileHeader header, Encode(reader.get(), encoder, append));
   KEEL_RETURN_IF_ERROR(file->OverwriteStart(EncodeHeader(header)));
-  KEEL_RETURN_IF_ERROR(file->Publish(FileName::Of(header).ToString()));
+  const std::string name = FileName::Of(header).ToString();
+  KEEL_RETURN_IF_ERROR(file->Publish(name));
+  if (options_.command.empty()) NotePlace(dir, name, /*is_new=*/true);
   return header;
 }
 

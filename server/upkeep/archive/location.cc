@@ -6,6 +6,7 @@
 #include "base/random.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/place_note.h"
 #include "server/upkeep/archive/s3/objects.h"
 #include "storage/disk.h"
 #include "storage/encryption/envelope.h"
@@ -27,8 +28,9 @@ Location::Location(std::string name, Options options) : name_(std::move(name)), 
 }
 
 absl::Status Location::CheckMounted() const {
+  if (is_bucket() || name_.empty()) return absl::OkStatus();
   const std::optional<std::string> pending =
-      is_bucket() || name_.empty() ? std::nullopt : storage::FindPendingMount({name_});
+      storage::FindPendingMount({name_}).or_else([this] { return FindMissingVolume(name_); });
   return pending.has_value() ? absl::UnavailableError(*pending) : absl::OkStatus();
 }
 

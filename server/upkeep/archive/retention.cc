@@ -172,9 +172,10 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
   const auto is_held = [&] { return HasOpenLoss(*notes, rule.origin.cluster_id); };
   for (auto base = history->files.rbegin(); base != history->files.rend(); ++base) {
     if (!base->is_base() || base->name.directory_id != rule.origin.directory_id) continue;
-    if (base->is_forbidden() && !pruned->has_base) return base->problem;
+    if (base->is_forbidden() && !pruned->has_base()) return base->problem;
     if (!base->is_usable()) continue;
-    pruned->has_base |= rule.stored_base <= EndTime(&*base) && EndTime(&*base) <= rule.last_base;
+    if (!pruned->has_base() && rule.stored_base <= EndTime(&*base) && EndTime(&*base) <= rule.last_base)
+      pruned->last_base = base->name.ToString();
     const absl::Time newer_base = std::exchange(pruned->first_base, base->header.first.time);
     const bool is_old =
         !is_held() && base->header.first.time <= rule.taken_by && base->header.running <= rule.running_by;

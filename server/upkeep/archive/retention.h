@@ -33,12 +33,14 @@ struct RetentionRule {
 };
 
 struct Pruned {
-  bool has_base = false;      // The archive holds this member's last base.
+  std::string last_base;      // The name of this member's last base, if the archive holds it.
   bool has_gap = false;       // One of its files after its newest base is missing.
   bool is_paused = false;     // Expired files are kept because of another branch.
   bool is_contested = false;  // Two sides have written this member's history.
   uint64_t files = 0;         // The number of removed files.
   absl::Time first_base;      // When the member's oldest remaining base was taken, or the epoch if there is none.
+
+  bool has_base() const { return !last_base.empty(); }
 };
 
 // Nothing expires while a loss of the member's cluster awaits the operator (loss_notes.h). It notes such a loss itself

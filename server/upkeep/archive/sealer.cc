@@ -462,7 +462,7 @@ void Sealer::JobEnded(const BaseWriter::Outcome& outcome) {
     KEEL_LOG_WARN("two sides of this cluster have written into the archive; see `keelctl archive status`");
   if (pruned->is_paused)
     KEEL_LOG_WARN("keeping expired files because of an abandoned or contested branch; see `keelctl archive status`");
-  if (!pruned->has_base && !progress_.needs_base) {
+  if (!pruned->has_base() && !progress_.needs_base) {
     KEEL_LOG_WARN("the archive has lost this member's base snapshots; a new one is taken", {{"dir", options_.dir}});
     progress_.needs_base = true;
   }

@@ -87,6 +87,52 @@ class Mounts(Case):
         eventually(lambda: glob.glob("volume/*.base") and glob.glob("volume/*.piece"))
         self.assertEqual(os.listdir("archive"), [])
 
+    def test_a_mount_point_does_not_pass_for_the_archive_that_the_host_has_noted(self):
+        server = Server(self, "--archive-dir=archive", "--archive-interval=100ms")
+        for name in "volume", "archive":
+            os.mkdir(name)
+        host = self.host("")
+
+        def archives_into(folder):
+            before = set(glob.glob(folder + "/*.piece"))
+            server.do("put", "a", "1")
+            eventually(lambda: set(glob.glob(folder + "/*.piece")) - before and glob.glob(folder + "/*.base"))
+
+        # The first start has no note, so it leaves files in the mount point.
+        self.assertTrue(server.start(*host), server.log())
+        archives_into("archive")
+        must(*host, "mount", "--bind", "volume", "archive")
+        archives_into("volume")
+        server.stop()
+        stale = sorted(os.listdir("archive"))
+
+        self.assertTrue(server.start(), server.log())
+        server.do("put", "a", "2")
+        note = eventually(lambda: re.search(r"archive/? was on a volume that is not mounted.* remove (\S+)", server.log()))[1]
+        server.stop()
+        self.assertEqual(sorted(os.listdir("archive")), stale)
+        self.assertIn("is not mounted", run(KEELCTL, "restore", "--from=archive", "--data-dir=restored").text)
+
+        # An archive that has moved brings the noted base along.
+        os.rename("archive", "stale")
+        shutil.copytree("volume", "archive")
+        self.assertTrue(server.start(), server.log())
+        archives_into("archive")
+        eventually(lambda: '/archive/"' in read(note))
+
+    def test_an_archive_that_leaves_its_volume_needs_the_removal_of_its_note(self):
+        server = Server(self, "--archive-dir=archive", "--archive-interval=100ms")
+        os.mkdir("archive")
+        host = self.host("-t tmpfs none archive")
+        self.assertTrue(server.start(*host), server.log())
+        eventually(lambda: "wrote a base snapshot" in server.log())
+        must(*host, "umount", "--lazy", "archive")
+        server.do("put", "a", "1")
+        note = eventually(lambda: re.search(r"is not mounted now.* remove (\S+)", server.log()))[1]
+        self.assertEqual(os.listdir("archive"), [])
+        os.remove(note)
+        eventually(lambda: glob.glob("archive/*.base") and server.metric("keel_archive_lag_seconds") == 0)
+
     def test_a_start_on_a_full_disk_waits_for_room(self):
         server = self.started()
         server.do("put", "a", "1")
