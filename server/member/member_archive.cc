@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/status_macros.h"
+#include "server/member/joining/restore_source.h"
 #include "server/upkeep/archive/location.h"
 #include "server/upkeep/archive/s3/address.h"
 #include "server/upkeep/archive/shell/shell_command.h"
@@ -94,6 +95,7 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
           .cluster_id = data.identity.cluster_id,
           .directory_id = data.identity.directory_id,
           .process = data.process,
+          .founding_flag = FoundingFlagOf(config),
           .member_name = config.name,
           .data_dir = data.data_dir->path(),
           .scratch_dir = data.data_dir->incoming_dir(),

@@ -74,11 +74,19 @@ std::optional<std::string> FindLeftoverRestore(const joining::Standing& own, con
            theirs.archive_revision() == data.source.archive_revision();
   });
   if (data.repeats_restore || (!data.source.is_spent() && spent == others.answers.end())) return std::nullopt;
+  if (data.restore_from.empty()) {
+    return absl::StrCat("--form-empty is left over, because the cluster in the archive of ",
+                        data.source.is_spent() ? own.name() : spent->name(),
+                        " has served with it; bring back the members' directories, or restart the members with "
+                        "--restore-from and that archive in place of the flag, or restart ",
+                        own.name(), " with --repeat-restore to begin without data");
+  }
   return absl::StrCat(
       "--restore-from is left over, because ", data.source.is_spent() ? own.name() : spent->name(),
       " has served with it, and its data may lack the writes since; bring back the members' directories "
-      "and check --data-dir, or give the flag another value with newer data, or restart ",
-      own.name(), " with --repeat-restore to load this data and give any later writes up");
+      "and check --data-dir, or give the flag another value with newer data",
+      RevisionLeftInArchives(data, others) != 0 ? ", such as the --archive-dir" : "", ", or restart ", own.name(),
+      " with --repeat-restore to load this data and give any later writes up");
 }
 
 int64_t RevisionLeftInArchives(const FirstData& data, const Survey& others) {

@@ -20,7 +20,7 @@ struct FirstData {
   // Without `restore_from`, these say whether `archive_dir` has files, or why it cannot be listed.
   bool has_archived_files = false;
   std::string archive_error = {};
-  // The other fields are set with `restore_from`.
+  // These two are set with `restore_from` or --form-empty.
   joining::RestoreSource source = {};
   // The highest revision in `archive_dir`. It is zero if that cannot be read, which may be why a backup is restored.
   int64_t archived_revision = 0;
@@ -31,7 +31,8 @@ struct FirstData {
 std::optional<std::string> WhyNotBegin(const joining::Standing& own, const FirstData& data, bool forms_empty,
                                        const Survey& others);
 
-// Returns a further reason to wait, if a member has served with this very source. The text names no files.
+// Returns a further reason to wait, if a member has served with this very source, or with --form-empty.
+// The text names no files.
 std::optional<std::string> FindLeftoverRestore(const joining::Standing& own, const FirstData& data,
                                                const Survey& others);
 

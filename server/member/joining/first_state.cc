@@ -106,17 +106,19 @@ void WarnOfUnusableRestore(const Config& config) {
 }
 
 FirstData LookAtFirstData(const Config& config) {
-  FirstData data{.archive_dir = config.archive_dir, .restore_from = config.restore_from};
-  if (!config.restore_from.empty()) {
+  FirstData data{
+      .archive_dir = config.archive_dir, .restore_from = config.restore_from, .repeats_restore = config.repeat_restore};
+  if (!config.restore_from.empty() || MayFormEmpty(config)) {
     data.source = DescribeRestoreSource(config.restore_from);
-    data.source.set_is_spent(HasServedBeyond(config, data.source));
-    data.repeats_restore = config.repeat_restore;
+    ArchiveReach archived;
     if (config.archive_dir == config.restore_from) {
-      data.archived_revision = data.source.archive_revision();
+      archived.revision = data.source.archive_revision();
     } else if (!config.archive_dir.empty()) {
-      data.archived_revision = FindArchiveReach({.place = config.archive_dir}).value_or(ArchiveReach()).revision;
+      archived = FindArchiveReach({.place = config.archive_dir}).value_or(ArchiveReach());
     }
-  } else if (!config.archive_dir.empty() && !MayFormEmpty(config)) {
+    data.archived_revision = archived.revision;
+    data.source.set_is_spent(HasServedBeyond(config, data.source) || HasArchivedBeyond(config, data.source, archived));
+  } else if (!config.archive_dir.empty()) {
     const absl::StatusOr<archive::Catalog> catalog = ListArchive(config.archive_dir, archive::Checked::kName);
     data.has_archived_files = catalog.ok() && !catalog->histories.empty();
     if (!absl::IsNotFound(catalog.status())) data.archive_error = std::string(catalog.status().message());

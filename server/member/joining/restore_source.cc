@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include "absl/strings/str_join.h"
 #include "base/bytes.h"
+#include "base/crc32c.h"
 #include "base/sha256.h"
-#include "server/member/start/archive_reach.h"
 #include "server/upkeep/archive/location.h"
 
 namespace keel::server {
@@ -51,6 +52,20 @@ joining::RestoreSource DescribeRestoreSource(const std::string& place) {
     source.set_backup_id(IdOfBackupFile(place));
   }
   return source;
+}
+
+// Clusters that share an archive all need --form-empty, so their members' addresses tell them apart.
+uint32_t FoundingFlagOf(const Config& config) {
+  if (!config.restore_from.empty()) return Crc32c(config.restore_from) | 1;
+  if (!config.form_empty) return 0;
+  return Crc32c(config.join.empty() ? FormatInitialCluster(config.initial_cluster) : absl::StrJoin(config.join, ",")) |
+         1;
+}
+
+bool HasArchivedBeyond(const Config& config, const joining::RestoreSource& source, const ArchiveReach& archived) {
+  const uint32_t flag = FoundingFlagOf(config);
+  if (flag == 0 || !archived.founding_flags.contains(flag) || config.restore_from == config.archive_dir) return false;
+  return archived.revision > std::max<int64_t>(source.archive_revision(), 1);
 }
 
 }  // namespace keel::server

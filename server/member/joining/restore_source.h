@@ -5,10 +5,19 @@
 
 #include <string>
 #include "proto/joining.pb.h"
+#include "server/member/config.h"
+#include "server/member/start/archive_reach.h"
 
 namespace keel::server {
 
 // Sets no field if `place` is empty or has nothing to load. It may block for long.
 joining::RestoreSource DescribeRestoreSource(const std::string& place);
+
+// Returns the member's joining::Past::founding_flag.
+uint32_t FoundingFlagOf(const Config& config);
+
+// Returns true if the cluster in --archive-dir, which is `archived`, has served with this member's --restore-from or
+// --form-empty, and may have writes that `source` lacks. Unlike a note, the archive outlasts the loss of all hosts.
+bool HasArchivedBeyond(const Config& config, const joining::RestoreSource& source, const ArchiveReach& archived);
 
 }  // namespace keel::server

@@ -50,6 +50,15 @@ bool IsIdleRecoveryBehind(const archive::History& own, const archive::History& l
          });
 }
 
+std::set<uint32_t> FoundingFlagsOf(const archive::History& history) {
+  const archive::FileList files = UsableFilesOf(history);
+  std::set<uint32_t> flags;
+  if (files.empty()) return flags;
+  for (const uint64_t directory : std::ranges::max(files, {}, archive::EndTime)->header.origin.member_directories)
+    flags.insert(LastPastOf(history, directory).founding_flag());
+  return flags;
+}
+
 // The result is too high if no file ends between the last write and `end`.
 uint64_t FirstIndexWithRevisionOf(const archive::Position& end, const archive::History& history) {
   uint64_t index = end.index;
@@ -136,7 +145,8 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
     return ArchiveReach{.index = named_index, .write_index = named_index};
   archive::SeparateBranches(&*catalog);
   const archive::History& last = LastInUse(*catalog);
-  if (question.directories.empty()) return ArchiveReach{.revision = HighestRevisionOf(last)};
+  if (question.directories.empty())
+    return ArchiveReach{.revision = HighestRevisionOf(last), .founding_flags = FoundingFlagsOf(last)};
   const archive::History* const own = HistoryOfDirectory(*catalog, question.own_directory);
   if (last.is_contested()) return ArchiveReach{.has_later_history = true, .is_contested = true};
   const auto is_rehearsal = [own](const archive::History& other) {

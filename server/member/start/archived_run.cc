@@ -6,6 +6,7 @@
 #include <set>
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "server/member/joining/restore_source.h"
 #include "server/member/start/later_copy.h"
 #include "server/member/start/other_paths.h"
 #include "server/member/start/volume_note.h"
@@ -191,6 +192,11 @@ void ArchivedRun::Compare(const joining::Record& record, const Bootstrapped& dat
       return std::max(FindArchivedIndex(place, id), noted != 0 && noted != id ? FindArchivedIndex(place, noted) : 0);
     };
     situation->is_archived = look("empty", find) > 1;  // A member has the first entry before any founding.
+  } else if (own.cluster_id() == 0 && config_.join.empty() && !config_.repeat_restore) {
+    const auto find = [config = config_] {
+      return HasArchivedBeyond(config, {}, FindArchiveReach({.place = config.archive_dir}).value_or(ArchiveReach()));
+    };
+    situation->is_archived = look("flag", find) != 0;
   }
   if (!HasState(own)) return;
   const archive::Progress progress = ReadArchiveProgress(config_);

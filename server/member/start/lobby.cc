@@ -498,9 +498,12 @@ class Lobby {
     std::string detail(cause.empty() ? reason : cause);
     if (!situation.damage.empty()) absl::StrAppend(&detail, " (", situation.damage, ")");
     if (!cause.empty()) reason += "; its log says more";
-    if (situation.own.cluster_id() == 0 && config_.form_empty && !situation.flags.forms_empty) {
+    if (situation.own.cluster_id() == 0 && config_.form_empty &&
+        (!situation.flags.forms_empty || situation.is_archived)) {
+      const char* const renewal =
+          situation.flags.forms_empty ? "with --repeat-restore" : "without the note that its log names";
       for (std::string* const text : {&reason, &detail})
-        *text += "; its --form-empty is left over, and counts after a restart without the note that its log names";
+        absl::StrAppend(text, "; its --form-empty is left over, and counts after a restart ", renewal);
     }
     if (!options_.on_wait) return absl::FailedPreconditionError(detail);
     // The certificates of --auto-tls are in the data directory. Without them the member waits with closed ports.

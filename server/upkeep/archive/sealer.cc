@@ -190,7 +190,11 @@ Origin Sealer::OwnOrigin() const {
   return origin;
 }
 
-joining::Past Sealer::OwnPast() const { return PastOf(options_.ancestry(), LayoutOf(*parts_.store)); }
+joining::Past Sealer::OwnPast() const {
+  joining::Past past = PastOf(options_.ancestry(), LayoutOf(*parts_.store));
+  past.set_founding_flag(options_.founding_flag);
+  return past;
+}
 
 // Adds what the header says about its writer.
 void Sealer::Sign(const joining::Past& past, FileHeader* header) const {

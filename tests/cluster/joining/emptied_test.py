@@ -7,7 +7,7 @@ import shutil
 import tempfile
 
 from backups import restore_flags
-from harness import KEELCTL, b64, introduce, must, run, write
+from harness import KEELCTL, b64, introduce, must, remove_note, run, write
 from members import lose
 from outage_test import QUICK, OutageCase, kill
 from with_log_test import restore
@@ -70,6 +70,34 @@ class ArchivesTest(OutageCase):
         lose(a)
         a.launch()
         self.advice("its --form-empty is left over", a)
+
+    def test_the_archive_shows_a_leftover_flag_to_members_on_new_hosts(self):
+        self.launch(*self.static(1))[0].do("snapshot", "save", "backup")
+        for number, (a,) in enumerate(
+            (self.members(1, "--restore-from=backup", size=1), self.members(1, "--form-empty", size=1), self.static(1, "--form-empty"))
+        ):
+            a.set(f"--archive-dir=archive{number}", "--archive-interval=100ms")
+            self.launch(a)[0].do("snapshot", "save", "backup")  # A job renews the file.
+            self.archive(a)
+            a.stop()
+            lose(a)
+            remove_note(a.name)
+            a.launch()
+            self.says(a, ("--restore-from" if "restore-from" in a.settings else "--form-empty") + " is left over")
+            restart(a, "--repeat-restore")
+            self.assertFalse(self.has(a))
+            a.stop()
+
+    def test_a_flag_that_the_archived_cluster_has_dropped_counts_again(self):
+        (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", "--form-empty", size=1))
+        self.archive(a, "early")
+        restart(a, "--form-empty=false")
+        self.ready(a)
+        self.archive(a)
+        a.stop()
+        lose(a)
+        restart(a, "--form-empty")
+        self.assertFalse(self.has(a))
 
     def test_static_members_on_new_hosts_heed_the_archive_of_a_waiting_one(self):
         a, _, c = members = self.static(3)
