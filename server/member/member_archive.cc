@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/status_macros.h"
 #include "server/member/joining/restore_source.h"
+#include "server/member/start/last_write.h"
 #include "server/upkeep/archive/location.h"
 #include "server/upkeep/archive/s3/address.h"
 #include "server/upkeep/archive/shell/shell_command.h"
@@ -100,7 +101,8 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
           .data_dir = data.data_dir->path(),
           .scratch_dir = data.data_dir->incoming_dir(),
           .disk_room = [disk = &data.data_dir->disk()] { return disk->BytesUntilLow(); },
-          .ancestry = [ancestry = data.ancestry] { return ancestry->Get(); }};
+          .ancestry = [ancestry = data.ancestry] { return ancestry->Get(); },
+          .last_write = [log = data.log.get()] { return FindLastWrite(*log).value(); }};
 }
 
 void AddArchiveSeries(const archive::Archiver* archiver, Metrics* metrics) {

@@ -8,7 +8,7 @@ std::optional<int64_t> FindBrokenKey(const Store& store, int64_t lease) {
   const std::optional<storage::LeaseRecord> record =
       (*store.Read(Caller::Internal(), {}))->Lease(storage::LeaseId(lease));
   if (!record.has_value()) return 0;
-  return IsBarred(*record) ? std::optional(-record->remaining_ttl) : std::nullopt;
+  return IsBarred(*record) ? std::optional(BarredKeyOf(*record)) : std::nullopt;
 }
 
 }  // namespace keel::server

@@ -172,7 +172,7 @@ std::string HowToUseLog(const joining::Standing& member, const std::vector<const
 void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
   const std::vector<const joining::Standing*> archivists = fellows.Archivists();
   const auto has_successor = [](const joining::Standing* each) {
-    return each->archive_has_later_history() && !each->archive_is_contested() && each->archived_index() == 0;
+    return each->archive_has_later_history() && !each->archive_is_contested() && !each->archive_has_idle_recovery();
   };
   if (const auto archivist = std::ranges::find_if(archivists, has_successor); archivist != archivists.end()) {
     absl::StrAppend(&way->advice,

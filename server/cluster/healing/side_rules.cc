@@ -362,9 +362,9 @@ class SideRules : private Findings {
   // Only the recovered member records what it has kept, and it may be gone. A recovery can use a term of the former
   // founding again, so the leaders must agree too.
   bool HasOwnLastEntry(const Standing& other) const {
-    const joining::Ancestry::Term* const term = FindTermAt(other.ancestry(), own_.last_index());
-    return own_.log() == Standing::SOUND && term != nullptr && term->term() == own_.last_term() &&
-           term->leader_process() != 0 && term->leader_process() == LeaderOf(own_.ancestry(), own_.last_term());
+    const raft::EntryId last{raft::Term(own_.last_term()), raft::Index(own_.last_index())};
+    return own_.log() == Standing::SOUND &&
+           HasEntry(other.ancestry(), last, LeaderOf(own_.ancestry(), own_.last_term()));
   }
 
   Verdict Outdated() const {

@@ -68,6 +68,13 @@ const Ancestry::Term* FindTermAt(const Ancestry& ancestry, uint64_t index) {
   return found != ancestry.terms().end() ? &*found : nullptr;
 }
 
+bool HasEntry(const Ancestry& ancestry, raft::EntryId entry, uint64_t leader_process) {
+  return leader_process != 0 && std::ranges::any_of(ancestry.terms(), [&](const Ancestry::Term& term) {
+           return term.term() == entry.term.value() && term.leader_process() == leader_process &&
+                  entry.index.value() <= term.last_index();
+         });
+}
+
 uint64_t LeaderOf(const Ancestry& ancestry, uint64_t term) {
   const auto found = std::ranges::lower_bound(ancestry.terms(), term, {}, &Ancestry::Term::term);
   return found != ancestry.terms().end() && found->term() == term ? found->leader_process() : 0;

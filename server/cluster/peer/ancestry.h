@@ -26,6 +26,9 @@ raft::EntryId EndOf(const joining::Ancestry& ancestry);
 // Returns the term that has the committed entry with this index, or null.
 const joining::Ancestry::Term* FindTermAt(const joining::Ancestry& ancestry, uint64_t index);
 
+// Returns true if the ancestry has this entry from this leader. A leader of zero is unknown, and never matches.
+bool HasEntry(const joining::Ancestry& ancestry, raft::EntryId entry, uint64_t leader_process);
+
 // Returns the process that has led the term, or zero if that is unknown.
 uint64_t LeaderOf(const joining::Ancestry& ancestry, uint64_t term);
 

@@ -161,6 +161,7 @@ std::optional<ArchiveReach> FindArchiveReach(const ArchiveQuestion& question) {
   const archive::Position end = windows.empty() ? archive::Position() : windows.back().to.position;
   return ArchiveReach{.index = end.index,
                       .has_later_history = is_taken_over,
+                      .has_idle_recovery = is_taken_over,
                       .wanted = ReadWantedEntries(kept, question),
                       .has_base = has_base,
                       .term = end.term,

@@ -14,6 +14,7 @@ namespace keel::server {
 struct ArchiveReach {
   uint64_t index = 0;              // The last entry of the asking member's log that can be restored.
   bool has_later_history = false;  // As Standing.archive_has_later_history.
+  bool has_idle_recovery = false;  // As Standing.archive_has_idle_recovery.
   std::shared_ptr<const storage::LogRun> wanted = nullptr;  // The first of the wanted entries. It may be null.
   bool has_files = true;
   bool has_base = true;  // It has any, and the one that this host has noted. Otherwise it may be another volume.

@@ -87,6 +87,7 @@ void Inquiry::DescribeArchive(joining::Standing* own) const {
   own->set_archived_term(reach.term);
   own->set_archived_write_index(reach.write_index);
   own->set_archive_has_later_history(reach.has_later_history);
+  own->set_archive_has_idle_recovery(reach.has_idle_recovery);
   own->set_archive_is_contested(reach.is_contested);
   const bool restores = own->cluster_id() == 0 && !config_.restore_from.empty();
   own->set_awaits_archive((restores || !config_.archive_dir.empty()) && !has_tried_archive_);

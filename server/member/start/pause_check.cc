@@ -116,12 +116,13 @@ std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Cat
                   [this](const archive::History& history) { return history.cluster_id != cluster_id(); });
   }
   const archive::Catalog& files = own.has_value() ? *own : catalog;
-  std::optional<archive::LossNote> lost = FindLostWrites(files, member_.origin, pause, lacks);
+  std::optional<archive::LossNote> lost = FindLostWrites(files, member_.origin, log_.ancestry(), pause, lacks);
   if (!lost.has_value()) return std::nullopt;
   // An election of this cluster separates two losses within one pause. The earlier one comes next.
   archive::Pause last_part = pause;
   last_part.from = std::max(pause.from, LastElectionBefore(log_.ancestry(), std::min(lost->archived_by, pause.until)));
-  const std::optional<archive::LossNote> last = FindLostWrites(files, member_.origin, last_part, lacks);
+  const std::optional<archive::LossNote> last =
+      FindLostWrites(files, member_.origin, log_.ancestry(), last_part, lacks);
   if (last.has_value()) lost = last;
   joining::PassedOver passed;
   passed.set_revision(lost->revision);

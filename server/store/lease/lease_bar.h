@@ -16,6 +16,8 @@ inline bool IsBarred(const storage::LeaseRecord& lease) { return lease.remaining
 
 // Returns the remaining TTL that bars a lease for the lock's key with this create revision.
 inline int64_t BarredTtlFor(int64_t key_created) { return -key_created; }
+// Returns that create revision again. REQUIRES: IsBarred(lease).
+inline int64_t BarredKeyOf(const storage::LeaseRecord& lease) { return -lease.remaining_ttl; }
 
 // Returns errors::kLeaseNotFound if a layer's command would renew a barred session by giving its key a new lease.
 absl::Status CheckKeepsBars(const Overlay& keys, const storage::ApplyBatch& batch);

@@ -153,6 +153,7 @@ std::vector<uint64_t> DirectoriesAndAnnexOf(const FileHeader& header) {
   AppendLittleEndian64(header.leader_process, &annex);
   AppendText(header.past, &annex);
   AppendText(header.marks, &annex);
+  if (!header.last_write.empty()) AppendText(header.last_write, &annex);
   annex.resize((annex.size() + 7) / 8 * 8);
   const uint64_t writer = ids.emplace_back(header.origin.directory_id);
   for (size_t i = 0; i < annex.size() / 8; ++i) ids.push_back(ReadLittleEndian64(&annex[8 * i]) ^ AnnexMask(writer, i));
@@ -176,6 +177,7 @@ void TakeAnnex(FileHeader* header) {
   taken.leader_process = in.Fixed64();
   taken.past = in.Text();
   taken.marks = in.Text();
+  taken.last_write = in.Text();
   if (DirectoriesAndAnnexOf(taken) == ids) *header = std::move(taken);
 }
 

@@ -85,6 +85,9 @@ struct FileHeader {
   uint64_t leader_process = 0;
   std::string past = {};   // An encoded joining::Past. A piece has it only if there is news.
   std::string marks = {};  // The encoded joining::Marks of `last`. They tell two sides of one leader apart.
+  // An encoded joining::Ancestry with one entry of an earlier term than `last`. No later entry is a client's write. It
+  // is empty if that is not known.
+  std::string last_write = {};
 
   friend bool operator==(const FileHeader&, const FileHeader&) = default;
 };

@@ -63,11 +63,23 @@ bool RulesOutEndOf(const joining::Ancestry& ancestry, const FileHeader& file, ab
 }
 
 bool HasEndOf(const joining::Ancestry& ancestry, const FileHeader& file) {
-  const Position& end = file.last.position;
-  const auto has_end = [&](const joining::Ancestry::Term& term) {
-    return term.term() == end.term && term.leader_process() == file.leader_process && end.index <= term.last_index();
-  };
-  return file.leader_process != 0 && std::ranges::any_of(ancestry.terms(), has_end) && !RulesOutEndOf(ancestry, file);
+  return HasEntry(ancestry, LastEntryOf(file), file.leader_process) && !RulesOutEndOf(ancestry, file);
+}
+
+std::string DescribeLastWrite(uint64_t index, const joining::Ancestry& ancestry, const Position& end) {
+  const joining::Ancestry::Term* const term = FindTermAt(ancestry, index);
+  if (term == nullptr || term->term() >= end.term) return "";
+  joining::Ancestry write;
+  *write.add_terms() = TermOf({raft::Term(term->term()), raft::Index(index)}, term->leader_process());
+  *write.mutable_marks() = MarksOfEnd(index, ancestry.marks());
+  return write.SerializeAsString();
+}
+
+bool HasWritesOf(const joining::Ancestry& ancestry, const FileHeader& file) {
+  joining::Ancestry write;
+  return write.ParseFromString(file.last_write) && write.terms_size() == 1 &&
+         HasEntry(ancestry, EndOf(write), write.terms(0).leader_process()) &&
+         !FindFork(write.marks(), ancestry.marks()).has_value();
 }
 
 bool HasNews(joining::Past earlier, joining::Past later) {

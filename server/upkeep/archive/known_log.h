@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
 #include <vector>
 #include "proto/joining.pb.h"
 #include "server/upkeep/archive/file_facts.h"
@@ -31,6 +32,12 @@ bool RulesOutEndOf(const joining::Ancestry& ancestry, const FileHeader& file,
 
 // Returns true if the ancestry has an entry with that one's id from the same leader, and nothing speaks against it.
 bool HasEndOf(const joining::Ancestry& ancestry, const FileHeader& file);
+
+// Returns the FileHeader::last_write of a file with this `end`, whose log has no client's write after the entry
+// `index`.
+std::string DescribeLastWrite(uint64_t index, const joining::Ancestry& ancestry, const Position& end);
+// Returns true if the header shows that the ancestry has all its clients' writes, whichever other entries it lacks.
+bool HasWritesOf(const joining::Ancestry& ancestry, const FileHeader& file);
 
 // Returns true if `later` has more news than further entries of the same term.
 bool HasNews(joining::Past earlier, joining::Past later);

@@ -49,6 +49,8 @@ struct ArchiverOptions {
   // Returns a RetentionRule::may_remove. Both may be null.
   std::function<std::function<bool()>()> guard_retention;
   std::function<joining::Ancestry()> ancestry = [] { return joining::Ancestry(); };
+  // Returns an entry after which the log has no client's write. It may be null.
+  std::function<uint64_t()> last_write;
   // Asks for a read index. `done` is called once, with true when all that was committed before the call is applied.
   std::function<void(std::function<void(bool ok)> done)> read_index;
 

@@ -6,6 +6,7 @@
 #include <string>
 #include "base/status_macros.h"
 #include "server/upkeep/archive/file_facts.h"
+#include "server/upkeep/archive/known_log.h"
 #include "server/upkeep/archive/lost_side.h"
 #include "server/upkeep/archive/own_files.h"
 
@@ -81,7 +82,8 @@ absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pau
   return ScanFiles(dir, telling, [](const FileName&) { return Checked::kHeader; });
 }
 
-std::optional<LossNote> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause, LogTest lacks) {
+std::optional<LossNote> FindLostWrites(const Catalog& catalog, const Origin& own, const joining::Ancestry& ancestry,
+                                       const Pause& pause, LogTest lacks) {
   const auto is_own_cluster = [&](const ArchiveFile* file) {
     if (pause.ends_by_joining) return file->name.cluster_id == own.cluster_id;
     return IsByMember(file, own) || KnowsDirectory(file, own.directory_id);
@@ -97,7 +99,9 @@ std::optional<LossNote> FindLostWrites(const Catalog& catalog, const Origin& own
       lost.insert(lost.end(), files.begin(), files.end());
     }
   }
-  std::erase_if(lost, [&](const ArchiveFile* file) { return HasConsent(file, catalog.losses, own.cluster_id, pause); });
+  std::erase_if(lost, [&](const ArchiveFile* file) {
+    return HasWritesOf(ancestry, file->header) || HasConsent(file, catalog.losses, own.cluster_id, pause);
+  });
   return lost.empty() ? std::nullopt : std::optional(LastLossOf(lost));
 }
 

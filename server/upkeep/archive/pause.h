@@ -5,6 +5,7 @@
 
 #include <optional>
 #include <vector>
+#include "proto/joining.pb.h"
 #include "server/upkeep/archive/catalog.h"
 
 namespace keel::server::archive {
@@ -27,7 +28,8 @@ using LogTest = absl::FunctionRef<bool(const FileHeader& file, absl::Time commit
 
 // Returns the last loss among the files which show that a copy, a recovery or another cluster
 // has served in the pause, or this very directory before it was set back. Returns nullopt if the cluster of `own` lacks
-// nothing, or only what the operator has accepted. It does no I/O.
-std::optional<LossNote> FindLostWrites(const Catalog& catalog, const Origin& own, const Pause& pause, LogTest lacks);
+// nothing, or only what the operator has accepted, or has the `ancestry` of all their clients' writes. It does no I/O.
+std::optional<LossNote> FindLostWrites(const Catalog& catalog, const Origin& own, const joining::Ancestry& ancestry,
+                                       const Pause& pause, LogTest lacks);
 
 }  // namespace keel::server::archive

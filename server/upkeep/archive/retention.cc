@@ -149,7 +149,8 @@ absl::Status NoteLossBefore(const Location& dir, const ArchiveFile& base, const 
   FileList lost = UsableFilesOf(*history);
   std::erase_if(lost, [&](const ArchiveFile* file) {
     const bool is_later = !is_before(*file) && EndTime(file) > EndTime(&base) + kClockSkewMax;
-    const bool is_lost = log.Lacks(file->header) || log.OutlastsConsent(file);
+    const bool is_lost =
+        (log.Lacks(file->header) || log.OutlastsConsent(file)) && !HasWritesOf(log.ancestry(), file->header);
     return is_later || !is_lost || IsAccepted(*notes, history->cluster_id, file->header);
   });
   if (lost.empty()) return absl::OkStatus();

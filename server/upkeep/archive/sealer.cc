@@ -202,6 +202,8 @@ void Sealer::Sign(const joining::Past& past, FileHeader* header) const {
   header->writer_process = options_.process;
   header->leader_process = LeaderOf(past.ancestry(), header->last.position.term);
   header->marks = MarksOfEnd(header->last.position.index, past.ancestry().marks()).SerializeAsString();
+  if (options_.last_write)
+    header->last_write = DescribeLastWrite(options_.last_write(), past.ancestry(), header->last.position);
   if (header->kind == FileKind::kBase || HasNews(sealed_past_, past)) header->past = past.SerializeAsString();
 }
 

@@ -75,7 +75,9 @@ TEST(ArchiveFormatTest, TheAnnexHasTheBytesOfFurtherDirectories) {
   header.past = "ab";
   EXPECT_EQ(EncodeHeader(header), EncodeHeader(as_released));
   as_released.origin.member_directories.push_back(1);  // A later version may have further fields.
-  for (const FileHeader& each : {header, as_released}) {
+  FileHeader idle = header;
+  idle.last_write = "write";
+  for (const FileHeader& each : {header, as_released, idle}) {
     const std::string bytes = EncodeHeader(each);
     std::string_view rest = bytes;
     EXPECT_TRUE(TakeHeader(&rest).value_or(FileHeader()) == each);
@@ -107,6 +109,7 @@ TEST(ArchiveFormatTest, TheLargestPastFitsIntoAHeader) {
   FileHeader header{.origin = {.member_name = std::string(255, 'n'), .member_directories = std::vector<uint64_t>(256)}};
   header.past = PastOf(ancestry, layout).SerializeAsString();
   header.marks = std::string(size_t{128} * 18, 'm');  // An end has two marks for each bit of its index.
+  header.last_write = header.marks + std::string(64, 'w');
   EXPECT_LT(EncodeHeader(header).size(), kHeaderBytesMax);
 }
 

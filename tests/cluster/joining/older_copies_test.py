@@ -932,9 +932,7 @@ class ArchiveBranchTest(OutageCase):
         c.set("--force-new-cluster")
         self.refuses(c, "--force-new-cluster is refused, because the archive has later writes")
         c.set("--force-new-cluster=false")
-        c.launch()
-        c.set(self.advice(r"Only if the archive is unusable.*(--recover=\S+)", c)[1])
-        c.stop()
+        c.set(self.token_despite_archive(c))
         self.launch(c)
         self.advice("gone back .*but the archive reaches", c)
         self.wait(lambda: c.metric("keel_archive_lag_seconds") == 0)
@@ -946,6 +944,34 @@ class ArchiveBranchTest(OutageCase):
         kill(a, b)
         self.archive("b", 1, *self.launch(c))
         self.assertEqual(self.branches(), [["a", "x"], ["a", "b"]])
+
+    def test_a_recovery_that_is_undone_has_lost_only_what_clients_wrote_there(self):
+        for write_there in None, ("role", "add", "recovered"):
+            shutil.rmtree("archive", ignore_errors=True)
+            a, b, c = self.launch(*self.static(3, *self.FLAGS))
+            self.archive("a", 1, a, b, c)
+            c.stop()
+            self.archive("x", 3, a, b)
+            kill(a, b)
+            c.set(self.token_despite_archive(c))
+            self.launch(c)
+            if write_there:
+                c.do(*write_there)
+            self.wait(lambda: c.metric("keel_archive_lag_seconds") == 0)
+            c.stop()
+            self.go_back(a, b)
+            if write_there:
+                self.advice("has found writes in its archive", a, b)
+            else:
+                # A member looks for lost writes before it removes a file.
+                expired = set(glob.glob("archive/*.base"))
+                kill(a)
+                a.set("--archive-base-interval=1s", "--archive-retention=1s")
+                self.launch(a)
+                self.wait(lambda: "keeping expired files" in a.log() or expired - set(glob.glob("archive/*.base")))
+                self.assertEqual(glob.glob("archive/lost-*"), [])
+                self.assertNotIn("has writes that this cluster lacks", a.log() + b.log())
+            kill(a, b)
 
     def test_doctor_says_that_a_forced_start_has_not_read_the_archive_and_how_to_undo_it(self):
         a, b, c = self.launch(*self.static(3, *self.FLAGS))
@@ -1017,6 +1043,22 @@ class ArchiveBranchTest(OutageCase):
         c.set(self.advice(r"(--recover=\S+-u-\d+).*has not been read", c)[1])
         c.stop()
         self.launch(c)
+
+    def test_another_volume_with_older_files_does_not_count_as_the_archive(self):
+        a, b, c = self.launch(*self.static(3, *self.FLAGS))
+        self.archive("a", 1, a, b, c)
+        kill(c)
+        shutil.copytree("archive", "other")
+        a.stop()
+        a.set("--archive-base-interval=1s")
+        bases = len(glob.glob("archive/*.base"))
+        self.archive("x", 5, *self.launch(a), b)
+        self.wait(lambda: len(glob.glob("archive/*.base")) > bases + 1)
+        kill(a, b)
+        os.rename("archive", "unmounted")
+        os.rename("other", "archive")
+        c.launch()
+        self.advice(r"--recover=\S+-u-\d+.*has not been read", c)
 
     def test_the_advice_counts_no_entry_behind_a_gap(self):
         a, b, c = self.launch(*self.static(3, *self.FLAGS))

@@ -72,6 +72,13 @@ class OutageCase(JoinCase):
         doctor = (KEELCTL, f"--endpoints={endpoints}", "--command-timeout=1s", "doctor")
         return self.wait(lambda: re.search(pattern, run(*doctor).text), describe=lambda: run(*doctor).text)
 
+    def token_despite_archive(self, member):
+        """Returns the flag with which a stopped member recovers although its archive has later writes."""
+        member.launch()
+        token = self.advice(r"Only if the archive is unusable.*(--recover=\S+)", member)[1]
+        member.stop()
+        return token
+
     def refuses(self, member, text):
         self.assertFalse(member.start())
         self.assertIn(text, member.log().splitlines()[-1])

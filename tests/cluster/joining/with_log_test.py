@@ -98,13 +98,6 @@ class WithLogTest(OutageCase):
         kill(*members)
         self.assertIn("restored 4 keys", restore(members[0], "restore", "--from=archive", log=" ".join(logs)))
 
-    def token_of(self, member):
-        """Returns the flag with which a stopped member recovers although its archive has later writes."""
-        member.launch()
-        token = self.advice(r"Only if the archive is unusable.*(--recover=\S+)", member)[1]
-        member.stop()
-        return token
-
     def test_the_archive_shows_whether_a_recovery_has_left_one_write_behind(self):
         for lags in False, True:
             shutil.rmtree("archive", ignore_errors=True)
@@ -118,7 +111,7 @@ class WithLogTest(OutageCase):
                 self.put(a, "behind")
             a.stop()
             kill(b, c)
-            c.set(self.token_of(c) if lags else "--force-new-cluster")
+            c.set(self.token_despite_archive(c) if lags else "--force-new-cluster")
             self.put(*self.launch(c))
             c.stop()
             for base in set(glob.glob("archive/*.base")) - bases:  # It may or may not be from before the skip.
@@ -369,7 +362,7 @@ class WithLogTest(OutageCase):
         self.archive_keys(b, ["lost"])
         b.stop()
         c.stop()
-        token = self.token_of(a)
+        token = self.token_despite_archive(a)
         before = set(glob.glob("archive/*"))
         a.set(token, "--archive-interval=1h")
         self.launch(a)

@@ -97,6 +97,10 @@ TEST_F(DecisionTest, AMemberFormsAnEmptyClusterOnlyIfNobodyKnowsOfData) {
   EXPECT_EQ(Next(), kWait);
   now_.flags.forms_empty = data.has_archived_files = true;
   EXPECT_EQ(Next(), kFound);
+  other.mutable_restore_source()->set_is_spent(true);
+  EXPECT_EQ(Next(), kWait);
+  data.repeats_restore = true;
+  EXPECT_EQ(Next(), kFound);
   other.set_restores(true);
   EXPECT_EQ(Next(), kWait);
 }

@@ -1,6 +1,8 @@
 #include "server/upkeep/archive/pause.h"
 
 #include <gtest/gtest.h>
+#include "server/cluster/peer/ancestry.h"
+#include "server/upkeep/archive/known_log.h"
 
 namespace keel::server::archive {
 namespace {
@@ -28,13 +30,14 @@ class PauseTest : public ::testing::Test {
       const uint64_t index = file.last.position.index;
       return index == kMissingIndex || (index == kReplacedIndex && committed_by < absl::FromUnixSeconds(190));
     };
-    return FindLostWrites({.histories = {{.files = std::move(files)}}, .losses = notes_}, own, pause_, lacks)
+    return FindLostWrites({.histories = {{.files = std::move(files)}}, .losses = notes_}, own, ancestry_, pause_, lacks)
         .value_or(LossNote())
         .revision;
   }
 
   Pause pause_{absl::FromUnixSeconds(100), absl::FromUnixSeconds(200), {12, 3, 5}};
   std::vector<LossNote> notes_;
+  joining::Ancestry ancestry_;
 };
 
 TEST_F(PauseTest, AnyFileOfTheDirectoryFromThePauseMustPrecedeTheRead) {
@@ -43,6 +46,23 @@ TEST_F(PauseTest, AnyFileOfTheDirectoryFromThePauseMustPrecedeTheRead) {
     EXPECT_EQ(Lost({File(kOwn, 100, lost, {kOwn}), File(kOwn, 200, lost, {kOwn})}), 0);
   }
   EXPECT_EQ(Lost({File(kOwn, 150, {12, 3, 5}, {kOwn})}), 0);
+}
+
+TEST_F(PauseTest, ABranchIsNoLossIfTheClusterHasItsLastWrite) {
+  const auto lost = [this](uint64_t index, uint64_t term, uint64_t leader) {
+    joining::Ancestry theirs;
+    ExtendAncestry(TermOf({raft::Term(term), raft::Index(index)}, leader), &theirs);
+    ArchiveFile file = File(kFellow, 150, {20, 4, 9'000'000}, {kFellow});
+    file.header.last_write = DescribeLastWrite(index, theirs, file.header.last.position);
+    return Lost({file}) != 0;
+  };
+  ExtendAncestry(TermOf({raft::Term(2), raft::Index(8)}, 77), &ancestry_);
+  ExtendAncestry(TermOf({raft::Term(4), raft::Index(20)}, 78), &ancestry_);
+  EXPECT_FALSE(lost(8, 2, 77));
+  EXPECT_TRUE(lost(9, 2, 77));
+  EXPECT_TRUE(lost(8, 2, 78));
+  EXPECT_TRUE(lost(8, 2, 0));
+  EXPECT_TRUE(lost(19, 4, 78));  // The header names no write of its own term.
 }
 
 TEST_F(PauseTest, AnAcceptedLossCoversOnlyItsOwnClusterAndTime) {
