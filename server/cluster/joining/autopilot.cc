@@ -26,6 +26,14 @@ Autopilot::Step Removal(const storage::MemberRecord& member, const char* why) {
 }  // namespace
 
 void Autopilot::Observe(Facts facts) {
+  for (const storage::MemberRecord& member : facts.view.members) {
+    const storage::MemberRecord* const before = facts_.view.Find(member.id);
+    if (!member.awaits_vote) {
+      promoted_.erase(member.name);
+    } else if (before != nullptr && before->observer) {
+      promoted_.insert(member.name);
+    }
+  }
   facts_ = std::move(facts);
   std::ranges::stable_sort(facts_.view.members, [](const auto& a, const auto& b) {
     return !a.name.empty() && (b.name.empty() || NameLess(a.name, b.name));
@@ -226,7 +234,7 @@ absl::StatusOr<MemberPlan> Autopilot::Admit(const joining::Request& request, uin
   }
   const bool inherits_seat = former != 0 && HasSeat(*facts_.view.Find(former));
   const bool gets_seat = inherits_seat || Seats() < WantedSize();
-  if (!gets_seat && request.voter_only())
+  if (!gets_seat && request.voter_only() && !promoted_.contains(request.name()))
     return refuse("the cluster has its size; stop this member, or it will return as an observer");
   (gets_seat ? plan.change.add_learners : plan.change.add_observers).emplace_back(new_id);
   plan.Describe(new_id, urls, /*learner=*/false);

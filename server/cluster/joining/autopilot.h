@@ -68,6 +68,9 @@ class Autopilot {
   Facts facts_;  // Its members are sorted by name, with the unnamed ones last.
   std::map<uint64_t, absl::Time> caught_up_since_;
   std::map<uint64_t, absl::Time> absent_since_;
+  // These observers were offered a seat, and have not voted. Raft cannot make them observers again, so if the absent
+  // voter returns, they are removed, and may return at once.
+  std::set<std::string> promoted_;
 };
 
 // Returns true if the member votes or awaits its vote, and so counts towards the wanted size.

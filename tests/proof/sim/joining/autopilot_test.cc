@@ -134,6 +134,25 @@ TEST_F(AutopilotTest, ADeadVoterStaysUntilItsReplacementVotes) {
   EXPECT_EQ(After(1), "");
 }
 
+TEST_F(AutopilotTest, AnObserverReturnsAtOnceIfTheVoterTakesItsSeatBack) {
+  facts_.view.connected.erase(3);
+  Add(4).observer = true;
+  EXPECT_THAT(After(100), HasSubstr("observer n4 will become a voter"));
+  facts_.view.members[3].observer = false;
+  facts_.view.members[3].awaits_vote = true;
+  facts_.view.connected[3] = absl::Seconds(1);
+  EXPECT_THAT(After(1), HasSubstr("removed member n4"));
+  facts_.view.members.pop_back();
+  After(1);
+  joining::Request request;
+  request.set_name("n4");
+  request.add_peer_urls("https://h4:1");
+  request.set_voter_only(true);
+  EXPECT_EQ(autopilot_.Admit(request, 7).value_or(server::MemberPlan()).change.add_observers.size(), 1);
+  request.set_name("n5");
+  EXPECT_FALSE(autopilot_.Admit(request, 7).ok());
+}
+
 TEST_F(AutopilotTest, AJoinerGetsItsTimeForTheFirstStartHoweverSoonMembersCountAsDead) {
   autopilot_ = server::Autopilot({.remove_dead_after = absl::Seconds(1)});
   facts_.view.members[2].name.clear();
