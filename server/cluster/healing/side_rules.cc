@@ -382,7 +382,9 @@ class SideRules : private Findings {
                                                                   storage::kLostMemberAdvice)}
                                  : Decision{kWait, why + "; start that one, or follow `keelctl doctor`"};
     }
-    return Decision{kRefuse, "start this member on its latest directory, unless that is lost; " + now_.damage};
+    return Decision{
+        kRefuse,
+        "start this member on its latest directory, unless that is lost; to try a copy, use --drill; " + now_.damage};
   }
 };
 

@@ -578,13 +578,14 @@ class Examination {
         if (page.Sum("keel_archive_failing") == 0) return;
         Say(Severity::kWarning, "archive",
             absl::StrFormat("%s cannot read its archive, remove expired files or write a base snapshot", Named(member)),
-            "the member's log says which; `keeld --check` with its flags tests the rights to a bucket");
+            "the member's log says which; check that a directory is mounted; `keeld --check` with its flags tests the "
+            "rights to a bucket");
         return;
       }
       Say(lag < kArchiveLagProblemFactor * limit ? Severity::kWarning : Severity::kProblem, "archive",
           absl::StrFormat("%s has not archived the changes of the last %.0f s (%.0f failed attempts since its start)",
                           Named(member), lag, page.Sum("keel_archive_failures_total")),
-          "the member's log says why; check the room in --archive-dir, or run --archive-command by hand");
+          "the member's log says why; check the mount and the room of --archive-dir, or run --archive-command by hand");
     });
     if (most) SayOkUnlessFound("archive", absl::StrFormat("every change older than %.1f s is archived", *most));
   }

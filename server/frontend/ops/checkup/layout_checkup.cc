@@ -304,12 +304,12 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
   for (const MemberFacts& member : facts.members) {
     const std::string url = InfoOf(member, "keel_second_leader_info")["url"];
     if (url.empty()) continue;
-    findings.push_back({Severity::kProblem, "clusters",
-                        absl::StrCat("another leader of this cluster serves at ", url,
-                                     ", a former address of a member; each side takes writes that the other lacks"),
-                        "find out which side your clients use, because this one may be a copy. Back the other one up, "
-                        "then stop and disable its members (docs/outage.md, "
-                        "\"Two sides\"); this finding ends up to 30 s later"});
+    findings.push_back(
+        {Severity::kProblem, "clusters",
+         absl::StrCat("another leader of this cluster serves at ", url,
+                      ", a former address of a member; each side takes writes that the other lacks"),
+         "find out which side your clients use, because this one may be a copy. Back up the side that they do not use, "
+         "then stop and disable its members (docs/outage.md, \"Two sides\"); this finding ends up to 30 s later"});
   }
   if (const std::string id = RefusedMemberOf(facts); !id.empty()) {
     findings.push_back(
