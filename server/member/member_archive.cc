@@ -1,8 +1,5 @@
 #include "server/member/member_archive.h"
 
-#include <filesystem>
-#include <system_error>
-
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
@@ -13,6 +10,7 @@
 #include "server/upkeep/archive/s3/address.h"
 #include "server/upkeep/archive/shell/shell_command.h"
 #include "storage/member_disk.h"
+#include "storage/mount_table.h"
 
 namespace keel::server {
 namespace {
@@ -24,11 +22,6 @@ absl::Status CheckAtLeast(const char* flag, absl::Duration value, absl::Duration
 }
 
 // Returns the normalized path with a final slash. It does not touch the archive's file system, which may hang.
-std::string NormalDir(const std::string& dir) {
-  std::error_code ignored;
-  return (std::filesystem::absolute(dir, ignored) / "").lexically_normal().string();
-}
-
 absl::Status AboutFlag(const char* flag, const absl::Status& status) {
   return status.ok() ? status : absl::Status(status.code(), absl::StrCat("--", flag, ": ", status.message()));
 }
@@ -50,7 +43,8 @@ absl::Status CheckArchiveFlags(const Config& config) {
   }
   if (archive::s3::IsUrl(config.archive_dir)) {
     KEEL_RETURN_IF_ERROR(AboutFlag("archive-dir", archive::s3::ParsePrefix(config.archive_dir).status()));
-  } else if (!config.archive_dir.empty() && NormalDir(config.archive_dir).starts_with(NormalDir(config.data_dir))) {
+  } else if (!config.archive_dir.empty() &&
+             storage::AbsoluteDir(config.archive_dir).starts_with(storage::AbsoluteDir(config.data_dir))) {
     return absl::InvalidArgumentError(absl::StrCat("--archive-dir ", config.archive_dir, " is within --data-dir ",
                                                    config.data_dir,
                                                    " and would be lost with it; name a directory on another disk"));
@@ -80,29 +74,30 @@ archive::ArchiverOptions ArchiverOptionsOf(const Config& config, const Bootstrap
   const auto recipients = archive::age::ParseRecipients(config.archive_recipients);
   KEEL_CHECK_OK(recipients.status());
   const bool is_repairing = data.initial.hard_state.abstains && !data.damage.has_dropped_fork;
-  return {.dir = config.archive_dir.empty() || is_bucket ? config.archive_dir : NormalDir(config.archive_dir),
-          .command = config.archive_command,
-          .command_timeout = config.archive_command_timeout,
-          .interval = config.archive_interval,
-          .base_interval = config.archive_base_interval,
-          .retention = config.archive_retention,
-          // Archives a new snapshot if this member may have lost entries. A restore must not replay those entries from
-          // another member's files. The same holds if its state has differed from the others'.
-          .base_at_start = data.is_forced || data.damage.is_accepted || data.damage.has_new_state,
-          .kept_index = is_repairing ? UINT64_MAX : data.initial.last.value(),
-          .is_quiet_when_idle = is_bucket,
-          .recipients = *recipients,
-          .backlog_bytes = config.archive_backlog_bytes,
-          .cluster_id = data.identity.cluster_id,
-          .directory_id = data.identity.directory_id,
-          .process = data.process,
-          .founding_flag = FoundingFlagOf(config),
-          .member_name = config.name,
-          .data_dir = data.data_dir->path(),
-          .scratch_dir = data.data_dir->incoming_dir(),
-          .disk_room = [disk = &data.data_dir->disk()] { return disk->BytesUntilLow(); },
-          .ancestry = [ancestry = data.ancestry] { return ancestry->Get(); },
-          .last_write = [log = data.log.get()] { return FindLastWrite(*log).value(); }};
+  return {
+      .dir = config.archive_dir.empty() || is_bucket ? config.archive_dir : storage::AbsoluteDir(config.archive_dir),
+      .command = config.archive_command,
+      .command_timeout = config.archive_command_timeout,
+      .interval = config.archive_interval,
+      .base_interval = config.archive_base_interval,
+      .retention = config.archive_retention,
+      // Archives a new snapshot if this member may have lost entries. A restore must not replay those entries from
+      // another member's files. The same holds if its state has differed from the others'.
+      .base_at_start = data.is_forced || data.damage.is_accepted || data.damage.has_new_state,
+      .kept_index = is_repairing ? UINT64_MAX : data.initial.last.value(),
+      .is_quiet_when_idle = is_bucket,
+      .recipients = *recipients,
+      .backlog_bytes = config.archive_backlog_bytes,
+      .cluster_id = data.identity.cluster_id,
+      .directory_id = data.identity.directory_id,
+      .process = data.process,
+      .founding_flag = FoundingFlagOf(config),
+      .member_name = config.name,
+      .data_dir = data.data_dir->path(),
+      .scratch_dir = data.data_dir->incoming_dir(),
+      .disk_room = [disk = &data.data_dir->disk()] { return disk->BytesUntilLow(); },
+      .ancestry = [ancestry = data.ancestry] { return ancestry->Get(); },
+      .last_write = [log = data.log.get()] { return FindLastWrite(*log).value(); }};
 }
 
 void AddArchiveSeries(const archive::Archiver* archiver, Metrics* metrics) {

@@ -42,6 +42,13 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
                        " can be read, and it may have written last; see `keelctl archive "
                        "status`, and bring those files back, or move them away to give their writes up"));
     }
+    if (HighestRevisionOf(last) <= 1 && HighestRevisionOf(other) > 1) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the cluster ", archive::IdText(last.id),
+          " has written last, but has never had a key, as after an empty "
+          "start by mistake; restore one member with `keelctl restore --history=",
+          archive::IdText(other.id), "` or another id from `keelctl archive status`, and let the others join it"));
+    }
     // Clocks differ by a little. A cluster that has begun with all the other one's entries has lost none.
     const archive::Moment end = LastMomentOf(other);
     const bool continues = last.files.front().name.last_index >= other.files.back().name.last_index;

@@ -13,7 +13,7 @@ namespace keel::server {
 // Sets no field if `place` is empty or has nothing to load. It may block for long.
 joining::RestoreSource DescribeRestoreSource(const std::string& place);
 
-// Returns the member's joining::Past::founding_flag.
+// Returns the member's archive::FileHeader::founding_flag.
 uint32_t FoundingFlagOf(const Config& config);
 
 // Returns true if the cluster in --archive-dir, which is `archived`, has served with this member's --restore-from or

@@ -50,15 +50,6 @@ bool IsIdleRecoveryBehind(const archive::History& own, const archive::History& l
          });
 }
 
-std::set<uint32_t> FoundingFlagsOf(const archive::History& history) {
-  const archive::FileList files = UsableFilesOf(history);
-  std::set<uint32_t> flags;
-  if (files.empty()) return flags;
-  for (const uint64_t directory : std::ranges::max(files, {}, archive::EndTime)->header.origin.member_directories)
-    flags.insert(LastPastOf(history, directory).founding_flag());
-  return flags;
-}
-
 // The result is too high if no file ends between the last write and `end`.
 uint64_t FirstIndexWithRevisionOf(const archive::Position& end, const archive::History& history) {
   uint64_t index = end.index;

@@ -22,7 +22,7 @@ struct ArchiveReach {
   int64_t revision = 0;  // The highest one of the branch that wrote last. It is set if the question has no directories.
   bool is_contested = false;  // As Standing.archive_is_contested.
   uint64_t write_index = 0;   // No entry after this one changes a key. It may be zero if the question's log is as long.
-  std::set<uint32_t> founding_flags = {};  // Those of the last runs in the branch of `revision`, as in joining::Past.
+  std::set<uint32_t> founding_flags = {};  // The archive::FoundingFlagsOf() the branch of `revision`.
 };
 
 struct ArchiveQuestion {

@@ -16,6 +16,7 @@
 #include "server/member/first_start.h"
 #include "server/member/joining/first_state.h"
 #include "server/member/joining/join_flags.h"
+#include "server/member/joining/restore_source.h"
 #include "server/member/returning_member.h"
 #include "server/member/start/archived_run.h"
 #include "server/member/start/found_data.h"
@@ -322,7 +323,7 @@ class Lobby {
     const bool has_consent = decision.step == kRecover || decision.accepts_loss || decision.drops_fork;
     if (has_consent) {
       const auto forget = [&decision](joining::Record& record) {
-        if (IsPaused(record) && !record.pauses().rbegin()->ends_by_joining()) record.mutable_pauses()->RemoveLast();
+        if (IsPaused(record) && !PrecedesOutages(*record.pauses().rbegin())) record.mutable_pauses()->RemoveLast();
         if (decision.drops_fork) record.clear_pauses();  // The earlier ones are of the side that is given up.
       };
       data_.join_file().Update(forget).IgnoreError();
@@ -380,13 +381,23 @@ class Lobby {
     WarnOfPassedOverPath();
     const bool has_consent = member == nullptr && MayFormEmpty(config_);
     KEEL_ASSIGN_OR_RETURN(Bootstrapped created, data_.Create(std::nullopt));
-    if (!has_consent) NoteFirstPause(member, created);
+    has_consent ? NotePauseOfFlag(0, created.join_file.get()) : NoteFirstPause(member, created);
     return Finish(std::move(created));
   }
 
   void NoteFirstPause(const joining::Standing* sponsor, const Bootstrapped& member) const {
     if (config_.archive_dir.empty()) return;
     member.join_file->Update([sponsor](joining::Record& record) { BeginFirstPause(sponsor, &record); }).IgnoreError();
+  }
+
+  void NotePauseOfFlag(int64_t loaded_revision, JoinFile* file) const {
+    const bool may_be_spent =
+        !config_.archive_dir.empty() && config_.archive_dir != config_.restore_from && !config_.repeat_restore;
+    const auto note = [&](joining::Record& record) {
+      record.clear_pauses();  // A restore that has failed may have left one.
+      if (may_be_spent) BeginPauseOfFlag(FoundingFlagOf(config_), loaded_revision, &record);
+    };
+    file->Update(note).IgnoreError();
   }
 
   // The newcomer may be the last member that can find the one whose place it takes.
@@ -463,6 +474,7 @@ class Lobby {
     } else if (config_.restore_from.empty()) {
       return Found(nullptr);
     } else {
+      NotePauseOfFlag(found.source.archive_revision(), &data_.join_file());  // The restore keeps that file's record.
       const absl::Status restored = RestoreFirstState(config_, RevisionLeftInArchives(found, survey), &gone_back_);
       if (restored.ok()) return absl::OkStatus();
       KEEL_RETURN_IF_ERROR(Wait(situation, kNotRestored, restored.message()));

@@ -46,6 +46,14 @@ void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record) 
   *record->mutable_pauses(0)->mutable_ancestry() = sponsor->ancestry();
 }
 
+void BeginPauseOfFlag(uint32_t founding_flag, int64_t loaded_revision, joining::Record* record) {
+  BeginFirstPause(nullptr, record);
+  record->mutable_pauses(0)->set_founding_flag(founding_flag);
+  record->mutable_pauses(0)->set_loaded_revision(loaded_revision);
+}
+
+bool PrecedesOutages(const joining::Pause& pause) { return pause.ends_by_joining() || pause.founding_flag() != 0; }
+
 void EndPause(absl::Time until, const archive::Position& resumed, joining::Record* record) {
   if (!IsPaused(*record)) return;
   joining::Pause& pause = *record->mutable_pauses()->rbegin();
@@ -65,7 +73,7 @@ void ForgetPauseOf(const joining::Rollback& rollback, const joining::Ancestry& a
   if (rollback.is_unasked()) return;
   auto& pauses = *record->mutable_pauses();
   const auto is_outage = [&rollback, kept = KeptIndex(rollback, ancestry)](const joining::Pause& pause) {
-    if (pause.ends_by_joining()) return false;  // It reaches back to the founding.
+    if (PrecedesOutages(pause)) return false;
     return pause.held_index() < rollback.index() && (pause.until() == 0 || pause.index() > kept);
   };
   pauses.erase(std::remove_if(pauses.begin(), pauses.end(), is_outage), pauses.end());
@@ -82,7 +90,7 @@ PauseCheck::PauseCheck(const joining::Record& record, Member member)
     }
     pauses_.push_back({from, absl::FromUnixMicros(pause.until()),
                        archive::Position{pause.index(), pause.term(), pause.revision()}, pause.held_index(),
-                       pause.ends_by_joining()});
+                       pause.ends_by_joining(), pause.founding_flag(), pause.loaded_revision()});
   }
 }
 

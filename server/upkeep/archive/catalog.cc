@@ -11,6 +11,7 @@
 #include "absl/synchronization/mutex.h"
 #include "base/run_queue.h"
 #include "base/status_macros.h"
+#include "server/upkeep/archive/file_facts.h"
 #include "server/upkeep/archive/files.h"
 
 namespace keel::server::archive {
@@ -248,6 +249,19 @@ Moment LastMomentOf(const History& history) {
 }
 
 // The last file may be that of a lagging member.
+std::set<uint32_t> FoundingFlagsOf(const History& history) {
+  const FileList files = UsableFilesOf(history);
+  if (files.empty()) return {};
+  const ArchiveFile* const newest = std::ranges::max(files, {}, EndTime);
+  std::map<uint64_t, uint32_t> last;
+  for (const ArchiveFile* const file : files) {
+    if (KnowsDirectory(newest, file->name.directory_id)) last[file->name.directory_id] = file->header.founding_flag;
+  }
+  std::set<uint32_t> flags;
+  for (const auto& [directory, flag] : last) flags.insert(flag);
+  return flags;
+}
+
 int64_t HighestRevisionOf(const History& history) {
   int64_t revision = 0;
   for (const ArchiveFile& file : history.files) {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -92,6 +93,8 @@ std::vector<const ArchiveFile*> UsableFiles(const History& history, FileKind kin
 
 Moment LastMomentOf(const History& history);
 int64_t HighestRevisionOf(const History& history);
+// Returns the FileHeader::founding_flag of the last file of each of its last members.
+std::set<uint32_t> FoundingFlagsOf(const History& history);
 // Returns the cluster that has written last. One that was founded later may have been given up for it again.
 // REQUIRES: the catalog has a history.
 const History& LastInUse(const Catalog& catalog);

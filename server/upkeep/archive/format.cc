@@ -153,7 +153,10 @@ std::vector<uint64_t> DirectoriesAndAnnexOf(const FileHeader& header) {
   AppendLittleEndian64(header.leader_process, &annex);
   AppendText(header.past, &annex);
   AppendText(header.marks, &annex);
-  if (!header.last_write.empty()) AppendText(header.last_write, &annex);
+  if (!header.last_write.empty() || header.founding_flag != 0) {
+    AppendText(header.last_write, &annex);
+    AppendVarint(header.founding_flag, &annex);
+  }
   annex.resize((annex.size() + 7) / 8 * 8);
   const uint64_t writer = ids.emplace_back(header.origin.directory_id);
   for (size_t i = 0; i < annex.size() / 8; ++i) ids.push_back(ReadLittleEndian64(&annex[8 * i]) ^ AnnexMask(writer, i));
@@ -178,6 +181,7 @@ void TakeAnnex(FileHeader* header) {
   taken.past = in.Text();
   taken.marks = in.Text();
   taken.last_write = in.Text();
+  taken.founding_flag = static_cast<uint32_t>(in.Number());
   if (DirectoriesAndAnnexOf(taken) == ids) *header = std::move(taken);
 }
 

@@ -88,6 +88,7 @@ struct FileHeader {
   // An encoded joining::Ancestry with one entry of an earlier term than `last`. No later entry is a client's write. It
   // is empty if that is not known.
   std::string last_write = {};
+  uint32_t founding_flag = 0;  // A hash of the writer's --restore-from or --form-empty, or zero without them.
 
   friend bool operator==(const FileHeader&, const FileHeader&) = default;
 };

@@ -34,13 +34,6 @@ joining::Past PastIn(const FileHeader& file) {
   return past;
 }
 
-joining::Past LastPastOf(const History& history, uint64_t directory_id) {
-  const auto last = std::find_if(history.files.rbegin(), history.files.rend(), [directory_id](const ArchiveFile& file) {
-    return file.name.directory_id == directory_id && file.is_usable() && !file.header.past.empty();
-  });
-  return last != history.files.rend() ? PastIn(last->header) : joining::Past();
-}
-
 joining::Marks MarksIn(const FileHeader& file) {
   joining::Marks marks;
   if (!marks.ParseFromString(file.marks)) marks.Clear();

@@ -17,8 +17,6 @@ joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout);
 
 // Returns an empty one if the header has none that can be decoded.
 joining::Past PastIn(const FileHeader& file);
-// The same for the last of this directory's files that has one.
-joining::Past LastPastOf(const History& history, uint64_t directory_id);
 
 // Returns the header's marks up to its last entry, with those of its past.
 joining::Marks MarksIn(const FileHeader& file);

@@ -39,7 +39,7 @@ struct ArchiverOptions {
   uint64_t cluster_id = 0;
   uint64_t directory_id = 0;
   uint64_t process = 0;  // It is random for each start.
-  uint32_t founding_flag = 0;  // As in joining::Past.
+  uint32_t founding_flag = 0;  // As in FileHeader.
   std::string member_name;
   std::string data_dir;
   std::string scratch_dir;  // Holds checkpoints. It is on the state's file system, and is emptied at start.

@@ -52,6 +52,13 @@ bool IsLost(const ArchiveFile* file, const Origin& own, const Pause& pause, LogT
          lacks(file->header, is_by_member ? absl::InfiniteFuture() : EndTime(file) + kClockSkewMax);
 }
 
+// Returns true if this other cluster has begun in the pause, and has writes.
+bool IsPassedOver(const History& history, const Pause& pause) {
+  if (pause.ends_by_joining || HighestRevisionOf(history) <= std::max<int64_t>(pause.loaded_revision, 1)) return false;
+  return IsWithin(BeginTime(std::ranges::min(UsableFilesOf(history), {}, EndTime)), pause) &&
+         (pause.founding_flag == 0 || FoundingFlagsOf(history).contains(pause.founding_flag));
+}
+
 // The consent also holds for what the other side has written since the pause.
 bool HasConsent(const ArchiveFile* file, const std::vector<LossNote>& notes, uint64_t cluster_id, const Pause& pause) {
   const auto is_about_pause = [&](const LossNote& note) {
@@ -94,8 +101,7 @@ std::optional<LossNote> FindLostWrites(const Catalog& catalog, const Origin& own
     if (std::ranges::any_of(files, is_own_cluster)) {
       std::ranges::copy_if(files, std::back_inserter(lost),
                            [&](const ArchiveFile* file) { return IsLost(file, own, pause, lacks); });
-    } else if (!pause.ends_by_joining && HighestRevisionOf(history) > 1 &&
-               IsWithin(BeginTime(std::ranges::min(files, {}, EndTime)), pause)) {
+    } else if (IsPassedOver(history, pause)) {
       lost.insert(lost.end(), files.begin(), files.end());
     }
   }

@@ -18,6 +18,10 @@ struct Pause {
   uint64_t held_index = 0;  // The member had this entry before the pause.
   // The member has not archived before. Former members' files then count, and other clusters' do not.
   bool ends_by_joining = false;
+  // If it is not zero, the member has founded its cluster with this FileHeader::founding_flag. That is the consent to
+  // pass over other clusters, but for those that have had the flag too, and have gone beyond `loaded_revision`.
+  uint32_t founding_flag = 0;
+  int64_t loaded_revision = 0;  // That of an archive in --restore-from, or zero.
 };
 
 // Lists the archive, and reads only the headers that FindLostWrites() needs for these pauses.

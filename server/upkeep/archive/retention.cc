@@ -211,6 +211,13 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
   return absl::OkStatus();
 }
 
+joining::Past LastPastOf(const History& history, uint64_t directory_id) {
+  const auto last = std::find_if(history.files.rbegin(), history.files.rend(), [directory_id](const ArchiveFile& file) {
+    return file.name.directory_id == directory_id && file.is_usable() && !file.header.past.empty();
+  });
+  return last != history.files.rend() ? PastIn(last->header) : joining::Past();
+}
+
 absl::Status CheckNoOpenLoss(const std::vector<LossNote>& notes) {
   const std::vector<LossNote> open = OpenLosses(notes);
   if (open.empty()) return absl::OkStatus();

@@ -190,16 +190,13 @@ Origin Sealer::OwnOrigin() const {
   return origin;
 }
 
-joining::Past Sealer::OwnPast() const {
-  joining::Past past = PastOf(options_.ancestry(), LayoutOf(*parts_.store));
-  past.set_founding_flag(options_.founding_flag);
-  return past;
-}
+joining::Past Sealer::OwnPast() const { return PastOf(options_.ancestry(), LayoutOf(*parts_.store)); }
 
 // Adds what the header says about its writer.
 void Sealer::Sign(const joining::Past& past, FileHeader* header) const {
   header->origin = OwnOrigin();
   header->writer_process = options_.process;
+  header->founding_flag = options_.founding_flag;
   header->leader_process = LeaderOf(past.ancestry(), header->last.position.term);
   header->marks = MarksOfEnd(header->last.position.index, past.ancestry().marks()).SerializeAsString();
   if (options_.last_write)

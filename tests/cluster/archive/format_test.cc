@@ -77,6 +77,7 @@ TEST(ArchiveFormatTest, TheAnnexHasTheBytesOfFurtherDirectories) {
   as_released.origin.member_directories.push_back(1);  // A later version may have further fields.
   FileHeader idle = header;
   idle.last_write = "write";
+  idle.founding_flag = UINT32_MAX;
   for (const FileHeader& each : {header, as_released, idle}) {
     const std::string bytes = EncodeHeader(each);
     std::string_view rest = bytes;

@@ -88,6 +88,36 @@ class ArchivesTest(OutageCase):
             self.assertFalse(self.has(a))
             a.stop()
 
+    def test_a_late_archive_shows_that_the_flag_was_left_over(self):
+        self.launch(*self.static(1))[0].do("snapshot", "save", "backup")
+        for number, (a,) in enumerate(
+            (self.members(1, "--restore-from=backup", size=1), self.members(1, "--form-empty", size=1), self.static(1, "--form-empty"))
+        ):
+            a.set(f"--archive-dir=archive{number}", "--archive-interval=100ms")
+            self.archive(*self.launch(a))
+            a.stop()
+            lose(a)
+            remove_note(a.name)
+            os.rename(f"archive{number}", f"volume{number}")
+            self.assertFalse(self.has(*self.launch(a)))
+            self.wait(lambda a=a: a.metric("keel_archive_lag_seconds") == 0)
+            a.stop()
+            shutil.copytree(f"volume{number}", f"archive{number}", dirs_exist_ok=True)
+            self.advice("has found writes in its archive", *self.launch(a))
+            a.stop()
+
+    def test_a_restore_does_not_take_an_empty_start_for_the_cluster(self):
+        (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
+        self.archive(a)
+        a.stop()
+        lose(a)
+        restart(a, "--form-empty")
+        self.wait(lambda: len(glob.glob("archive/*.base")) == 2)
+        a.stop()
+        lose(a)
+        restart(a, "--form-empty=false", "--restore-from=archive")
+        self.says(a, "has never had a key")
+
     def test_a_flag_that_the_archived_cluster_has_dropped_counts_again(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", "--form-empty", size=1))
         self.archive(a, "early")
@@ -98,6 +128,10 @@ class ArchivesTest(OutageCase):
         lose(a)
         restart(a, "--form-empty")
         self.assertFalse(self.has(a))
+        # A member looks for lost writes before it removes a file.
+        restart(a, "--archive-base-interval=1s", "--archive-retention=1s")
+        self.wait(lambda: "removed expired files" in a.log())
+        self.assertEqual(glob.glob("archive/lost-*"), [])
 
     def test_static_members_on_new_hosts_heed_the_archive_of_a_waiting_one(self):
         a, _, c = members = self.static(3)
