@@ -45,8 +45,8 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
     if (HighestRevisionOf(last) <= 1 && HighestRevisionOf(other) > 1) {
       return absl::FailedPreconditionError(absl::StrCat(
           "the cluster ", archive::IdText(last.id),
-          " has written last, but has never had a key, as after an empty "
-          "start by mistake; restore one member with `keelctl restore --history=",
+          " has written last, but has never had a key, as after an empty start by mistake; "
+          "restore one member with `keelctl restore --history=",
           archive::IdText(other.id), "` or another id from `keelctl archive status`, and let the others join it"));
     }
     // Clocks differ by a little. A cluster that has begun with all the other one's entries has lost none.
@@ -55,13 +55,13 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
     const bool overlaps =
         BeginOfHistory(other) < begin && begin + (continues ? archive::kClockSkewMax : absl::ZeroDuration()) < end.time;
     if (!overlaps && !archive::MayBeSuccessor(other, last)) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the clusters ", archive::IdText(other.id), " and ", archive::IdText(last.id),
-        overlaps
-            ? " have written into the archive at the same time, or their clocks disagree"
-            : " are in the archive, and the first has the higher revision, although the clocks make it the earlier",
-        "; choose one with `keelctl archive status`, restore one member "
-        "with `keelctl restore --history`, and let the others join it"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("the clusters ", archive::IdText(other.id), " and ", archive::IdText(last.id),
+                     overlaps ? " have written into the archive at the same time, or their clocks disagree"
+                              : " are in the archive, and the earlier one has a far higher revision, as after an empty "
+                                "start or with a wrong clock",
+                     "; choose one with `keelctl archive status`, restore one member "
+                     "with `keelctl restore --history`, and let the others join it"));
   }
   return absl::OkStatus();
 }
@@ -144,7 +144,8 @@ absl::Status RestoreFirstState(const Config& config, int64_t archived_revision, 
                          .initial_cluster_token = config.initial_cluster_token,
                          .initial_advertise_peer_urls = config.initial_advertise_peer_urls,
                          .advances_revision = true};
-  options.archived_revision = archived_revision;
+  options.used_revision = archived_revision;
+  if (!config.repeat_restore) options.archived_revision = archived_revision;
   options.identity_files = config.restore_identity;
   KEEL_ASSIGN_OR_RETURN(options.keys, LoadKeys(config.encryption));
   const absl::StatusOr<Restored> restored = RestoreSource(options, config);
@@ -155,9 +156,9 @@ absl::Status RestoreFirstState(const Config& config, int64_t archived_revision, 
                                                           : ""));
   KEEL_LOG_INFO("restored the cluster", {{"keys", restored->keys}, {"revision", restored->revision}});
   const VolumeNote note = ReadVolumeNote(config).value_or(VolumeNote());
-  if (restored->revision < options.archived_revision) {
+  if (restored->revision < archived_revision) {
     *gone_back = absl::StrCat("--restore-from has loaded revision ", restored->revision,
-                              ", but the archive has later writes, up to revision ", options.archived_revision);
+                              ", but the archive has later writes, up to revision ", archived_revision);
     KEEL_LOG_WARN(*gone_back +
                   "; to keep those, restore them with `keelctl restore --history`, because this cluster now writes "
                   "last (docs/outage.md, step 4)");

@@ -151,7 +151,7 @@ absl::StatusOr<RestoredFromArchive> RestoreFromArchive(const ArchiveRestoreOptio
   RestoredFromArchive restored{.warning = plan.warning};
   archive::Position end = (plan.pieces.empty() ? plan.base : plan.pieces.back()).last.position;
   RestoreOptions member = options.member;
-  member.used_revision = planner.highest_revision();
+  member.used_revision = std::max(member.used_revision, planner.highest_revision());
   // The logs may bridge a gap, and end before the archive does.
   member.after_logs = [&](storage::StateStore* store) -> absl::Status {
     KEEL_ASSIGN_OR_RETURN(const archive::Plan rest, planner.PlanFor(archive::OnwardFrom{store->applied().index}));

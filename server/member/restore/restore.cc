@@ -121,7 +121,7 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
     return absl::FailedPreconditionError(absl::StrCat(
         "the backup is at revision ", store->current_revision().value(), ", but the archive has reached revision ",
         options.archived_revision,
-        "; mount the members' volumes, restore from the archive, or name another --archive-dir to give its writes up. "
+        "; mount the members' volumes, restore from the archive, or add --repeat-restore to give its writes up. "
         "The archive gives the cluster that wrote last; docs/outage.md, step 4, says how to undo a mistaken restore"));
   }
   const storage::Founding founding{.cluster_id = cluster.cluster_id, .members = cluster.members};

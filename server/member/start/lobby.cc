@@ -379,23 +379,25 @@ class Lobby {
   // `member` is of the cluster if that exists already, and otherwise null.
   absl::Status Found(const joining::Standing* member) {
     WarnOfPassedOverPath();
-    const bool has_consent = member == nullptr && MayFormEmpty(config_);
     KEEL_ASSIGN_OR_RETURN(Bootstrapped created, data_.Create(std::nullopt));
-    has_consent ? NotePauseOfFlag(0, created.join_file.get()) : NoteFirstPause(member, created);
+    NoteFirstPause(member, 0, created.join_file.get());
     return Finish(std::move(created));
   }
 
-  void NoteFirstPause(const joining::Standing* sponsor, const Bootstrapped& member) const {
-    if (config_.archive_dir.empty()) return;
-    member.join_file->Update([sponsor](joining::Record& record) { BeginFirstPause(sponsor, &record); }).IgnoreError();
-  }
-
-  void NotePauseOfFlag(int64_t loaded_revision, JoinFile* file) const {
-    const bool may_be_spent =
-        !config_.archive_dir.empty() && config_.archive_dir != config_.restore_from && !config_.repeat_restore;
+  // `sponsor` is null if the member founds the cluster. `loaded_revision` is that of an archive which it restores.
+  void NoteFirstPause(const joining::Standing* sponsor, int64_t loaded_revision, JoinFile* file) {
+    const bool has_flag =
+        sponsor != nullptr ? FoundingFlagOf(config_) != 0 : !config_.restore_from.empty() || MayFormEmpty(config_);
+    // A late archive may show that a flag is left over, or that the cluster has begun empty without any consent.
+    const bool may_object = has_flag ? config_.archive_dir != config_.restore_from && !config_.repeat_restore
+                                     : sponsor == nullptr || sponsor->rollback_index() == 0;
+    const bool counts_others = may_object && (sponsor == nullptr || archived_run_.FindHighestRevision() <= 1);
     const auto note = [&](joining::Record& record) {
       record.clear_pauses();  // A restore that has failed may have left one.
-      if (may_be_spent) BeginPauseOfFlag(FoundingFlagOf(config_), loaded_revision, &record);
+      if (config_.archive_dir.empty() || (sponsor == nullptr && !counts_others)) return;
+      BeginFirstPause(sponsor, &record);
+      if (!counts_others) return;
+      CountEarlierClusters(has_flag ? FoundingFlagOf(config_) : 0, std::max<int64_t>(loaded_revision, 1), &record);
     };
     file->Update(note).IgnoreError();
   }
@@ -405,7 +407,7 @@ class Lobby {
     KEEL_ASSIGN_OR_RETURN(Bootstrapped member, data_.Create(std::move(joined)));
     // This only helps after an accident, so a full disk must not stop the start here.
     member.join_file->Update([&sponsor](joining::Record& record) { NoteKnownUrls(sponsor, &record); }).IgnoreError();
-    NoteFirstPause(&sponsor, member);
+    NoteFirstPause(&sponsor, 0, member.join_file.get());
     return Finish(std::move(member));
   }
 
@@ -474,7 +476,7 @@ class Lobby {
     } else if (config_.restore_from.empty()) {
       return Found(nullptr);
     } else {
-      NotePauseOfFlag(found.source.archive_revision(), &data_.join_file());  // The restore keeps that file's record.
+      NoteFirstPause(nullptr, found.source.archive_revision(), &data_.join_file());  // The restore keeps that record.
       const absl::Status restored = RestoreFirstState(config_, RevisionLeftInArchives(found, survey), &gone_back_);
       if (restored.ok()) return absl::OkStatus();
       KEEL_RETURN_IF_ERROR(Wait(situation, kNotRestored, restored.message()));

@@ -46,8 +46,7 @@ void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record) 
   *record->mutable_pauses(0)->mutable_ancestry() = sponsor->ancestry();
 }
 
-void BeginPauseOfFlag(uint32_t founding_flag, int64_t loaded_revision, joining::Record* record) {
-  BeginFirstPause(nullptr, record);
+void CountEarlierClusters(uint32_t founding_flag, int64_t loaded_revision, joining::Record* record) {
   record->mutable_pauses(0)->set_founding_flag(founding_flag);
   record->mutable_pauses(0)->set_loaded_revision(loaded_revision);
 }
@@ -119,7 +118,7 @@ std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Cat
   };
   // Clusters with other static flags may share the place, as they may at a founding whose archive can be read.
   std::optional<archive::Catalog> own;
-  if (pause.from == absl::UnixEpoch() && member_.has_static_flags) {
+  if ((pause.from == absl::UnixEpoch() || pause.ends_by_joining) && member_.has_static_flags) {
     std::erase_if(own.emplace(catalog).histories,
                   [this](const archive::History& history) { return history.cluster_id != cluster_id(); });
   }
@@ -135,7 +134,7 @@ std::optional<joining::PassedOver> PauseCheck::FindPassedOver(const archive::Cat
   joining::PassedOver passed;
   passed.set_revision(lost->revision);
   passed.set_process(lost->process);
-  passed.set_since(absl::ToUnixMicros(last.has_value() ? last_part.from : pause.from));
+  passed.set_since(absl::ToUnixMicros(std::min(last.has_value() ? last_part.from : pause.from, lost->since)));
   passed.set_archived_by(absl::ToUnixMicros(lost->archived_by));
   return passed;
 }

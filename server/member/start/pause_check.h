@@ -20,8 +20,8 @@ bool IsPaused(const joining::Record& record);
 void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record);
 // Does the same for the time before a first start. `sponsor` is of the cluster, or null if that is new too.
 void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record);
-// Does the same for a founding with --restore-from or --form-empty. A late archive may show that flag to be left over.
-void BeginPauseOfFlag(uint32_t founding_flag, int64_t loaded_revision, joining::Record* record);
+// Says which earlier clusters count for that pause if a late archive shows them. The values are as in archive::Pause.
+void CountEarlierClusters(uint32_t founding_flag, int64_t loaded_revision, joining::Record* record);
 // Returns true if the pause reaches back to the founding, so that the consent for an outage does not cover it.
 bool PrecedesOutages(const joining::Pause& pause);
 // Notes that a read with a quorum, which began at `until`, has left the member at `resumed`.

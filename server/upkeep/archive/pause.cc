@@ -52,11 +52,24 @@ bool IsLost(const ArchiveFile* file, const Origin& own, const Pause& pause, LogT
          lacks(file->header, is_by_member ? absl::InfiniteFuture() : EndTime(file) + kClockSkewMax);
 }
 
-// Returns true if this other cluster has begun in the pause, and has writes.
+// Returns true if this other cluster has writes, and has begun in the pause, or has ended before a joiner's cluster.
 bool IsPassedOver(const History& history, const Pause& pause) {
-  if (pause.ends_by_joining || HighestRevisionOf(history) <= std::max<int64_t>(pause.loaded_revision, 1)) return false;
-  return IsWithin(BeginTime(std::ranges::min(UsableFilesOf(history), {}, EndTime)), pause) &&
-         (pause.founding_flag == 0 || FoundingFlagsOf(history).contains(pause.founding_flag));
+  if (HighestRevisionOf(history) <= std::max<int64_t>(pause.loaded_revision, 1)) return false;
+  if (pause.founding_flag != 0 && !FoundingFlagsOf(history).contains(pause.founding_flag)) return false;
+  const auto [first, last] = std::ranges::minmax(UsableFilesOf(history), {}, EndTime);
+  if (pause.ends_by_joining) return EndTime(last) < pause.from && pause.from != absl::InfiniteFuture();
+  return IsWithin(BeginTime(first), pause);
+}
+
+// Returns true if the archive was late for a joiner, and no other member of its cluster can have looked into it.
+bool IsFirstLookOfCluster(const Catalog& catalog, const Origin& own, const Pause& pause) {
+  const auto is_fellows = [&](const ArchiveFile* file) {
+    return file->name.cluster_id == own.cluster_id && file->name.directory_id != own.directory_id &&
+           EndTime(file) > pause.from;
+  };
+  return pause.loaded_revision != 0 && std::ranges::none_of(catalog.histories, [&](const History& history) {
+           return std::ranges::any_of(UsableFilesOf(history), is_fellows);
+         });
 }
 
 // The consent also holds for what the other side has written since the pause.
@@ -91,8 +104,9 @@ absl::StatusOr<Catalog> ScanForPauses(const Location& dir, const std::vector<Pau
 
 std::optional<LossNote> FindLostWrites(const Catalog& catalog, const Origin& own, const joining::Ancestry& ancestry,
                                        const Pause& pause, LogTest lacks) {
+  const bool counts_others = !pause.ends_by_joining || IsFirstLookOfCluster(catalog, own, pause);
   const auto is_own_cluster = [&](const ArchiveFile* file) {
-    if (pause.ends_by_joining) return file->name.cluster_id == own.cluster_id;
+    if (!counts_others) return file->name.cluster_id == own.cluster_id;
     return IsByMember(file, own) || KnowsDirectory(file, own.directory_id);
   };
   FileList lost;
@@ -101,7 +115,7 @@ std::optional<LossNote> FindLostWrites(const Catalog& catalog, const Origin& own
     if (std::ranges::any_of(files, is_own_cluster)) {
       std::ranges::copy_if(files, std::back_inserter(lost),
                            [&](const ArchiveFile* file) { return IsLost(file, own, pause, lacks); });
-    } else if (IsPassedOver(history, pause)) {
+    } else if (counts_others && IsPassedOver(history, pause)) {
       lost.insert(lost.end(), files.begin(), files.end());
     }
   }

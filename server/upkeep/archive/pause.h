@@ -16,12 +16,14 @@ struct Pause {
   absl::Time until;         // A read began at this time.
   Position resumed;         // The member had this position after the read. The hash is not set.
   uint64_t held_index = 0;  // The member had this entry before the pause.
-  // The member has not archived before. Former members' files then count, and other clusters' do not.
+  // The member has not archived before. Former members' files then count, and `from` is the cluster's beginning.
   bool ends_by_joining = false;
-  // If it is not zero, the member has founded its cluster with this FileHeader::founding_flag. That is the consent to
-  // pass over other clusters, but for those that have had the flag too, and have gone beyond `loaded_revision`.
+  // If it is not zero, the member has begun with this FileHeader::founding_flag. That is the consent to pass over other
+  // clusters, unless they have had the flag too.
   uint32_t founding_flag = 0;
-  int64_t loaded_revision = 0;  // That of an archive in --restore-from, or zero.
+  // Another cluster counts only beyond this revision, which is that of an archive in --restore-from. A joiner has 1 if
+  // its archive seemed to be empty, and otherwise 0, with which no other cluster counts.
+  int64_t loaded_revision = 0;
 };
 
 // Lists the archive, and reads only the headers that FindLostWrites() needs for these pauses.

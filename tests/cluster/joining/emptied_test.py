@@ -106,6 +106,36 @@ class ArchivesTest(OutageCase):
             self.advice("has found writes in its archive", *self.launch(a))
             a.stop()
 
+    def test_a_joiner_finds_the_earlier_cluster_in_its_late_archive(self):
+        self.launch(*self.static(1))[0].do("snapshot", "save", "backup")
+        for number, members in enumerate((self.members(3, *QUICK), self.members(3, *QUICK, "--restore-from=backup"))):
+            b = members[1]
+            b.set(f"--archive-dir=archive{number}", "--archive-interval=100ms")
+            self.launch(*members)
+            self.archive(b)
+            lose(*members)
+            for member in members:
+                remove_note(member.name)
+            os.rename(f"archive{number}", f"volume{number}")
+            self.launch(*members)
+            self.wait(lambda b=b: b.metric("keel_archive_lag_seconds") == 0)
+            shutil.copytree(f"volume{number}", f"archive{number}", dirs_exist_ok=True)
+            self.advice("has found writes in its archive", *members)
+            self.wait(lambda b=b: b.metric("keel_archive_held"))
+            must(KEELCTL, "archive", "accept-loss", f"archive{number}")
+            self.wait(lambda b=b: not b.metric("keel_archive_held") and not b.metric("keel_archive_passed_over_info"))
+            kill(*members)
+
+    def test_repeat_restore_loads_a_backup_from_before_the_last_restore(self):
+        self.launch(*self.static(1))[0].do("snapshot", "save", "backup")
+        (a,) = self.launch(*self.members(1, "--restore-from=backup", "--archive-dir=archive", "--archive-interval=100ms", size=1))
+        self.archive(a)
+        used = int(a.call("kv/range", key=b64("kept"))["header"]["revision"])
+        lose(a)
+        restart(a, "--repeat-restore")
+        self.assertFalse(self.has(a))
+        self.assertGreater(int(a.call("kv/range", key=b64("kept"))["header"]["revision"]), used)
+
     def test_a_restore_does_not_take_an_empty_start_for_the_cluster(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
         self.archive(a)

@@ -575,8 +575,9 @@ class ConsentTest(OutageCase):
         revision = a.call("kv/put", key=b64("last"))["header"]["revision"]
         self.wait(lambda: f"revision {revision}" in run(KEELCTL, "archive", "status", "archive").text)
         kill(a)
-        a.set("--data-dir=new host")
-        a.launch(env={"CACHE_DIRECTORY": os.path.abspath("no notes")})  # Its note shows that the flag is left over.
+        os.rename("backup", "renamed")  # The same value would count as left over.
+        a.set("--data-dir=new host", "--restore-from=renamed")
+        a.launch()
         self.says(a, "but the archive has reached revision")
         self.advice("has not loaded the data of --restore-from; its log says more\n", a)
         a.stop()

@@ -287,7 +287,7 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
              lost["revision"], ", so no file expires"),
          absl::StrCat(
              "to keep them, which loses the writes that only this cluster has, stop the clients, save a snapshot, and "
-             "run `keelctl restore` with --archived-by=",
+             "run `keelctl restore --advance-revision` with --archived-by=",
              lost["archived_by"],
              " and no --history; to give them up, restart the clients that hold locks or watches; in both cases end "
              "with `keelctl archive accept-loss` on this member's --archive-dir (docs/outage.md, \"Older copies\")")});

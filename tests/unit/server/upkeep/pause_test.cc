@@ -65,6 +65,17 @@ TEST_F(PauseTest, ABranchIsNoLossIfTheClusterHasItsLastWrite) {
   EXPECT_TRUE(lost(19, 4, 78));  // The header names no write of its own term.
 }
 
+TEST_F(PauseTest, AJoinerWithALateArchiveCountsAnEarlierClusterUnlessAFellowHasBeenThere) {
+  pause_.ends_by_joining = true;
+  const ArchiveFile earlier = File(kStranger, 50, {9, 1, 7}, {kStranger});
+  EXPECT_EQ(Lost({earlier}), 0);
+  pause_.loaded_revision = 1;
+  EXPECT_EQ(Lost({earlier}), 7);
+  EXPECT_EQ(Lost({earlier, File(kStranger, 150, {10, 1, 8}, {kStranger})}), 0);
+  pause_.founding_flag = 1;
+  EXPECT_EQ(Lost({earlier}), 0);
+}
+
 TEST_F(PauseTest, AnAcceptedLossCoversOnlyItsOwnClusterAndTime) {
   const auto lost_after = [this](uint64_t cluster_id, int since, int archived_by, bool is_accepted) {
     notes_ = {{cluster_id, absl::FromUnixSeconds(since), absl::FromUnixSeconds(archived_by), 4, 0, is_accepted}};
