@@ -386,8 +386,7 @@ class Lobby {
 
   // `sponsor` is null if the member founds the cluster. `loaded_revision` is that of an archive which it restores.
   void NoteFirstPause(const joining::Standing* sponsor, int64_t loaded_revision, JoinFile* file) {
-    const bool has_flag =
-        sponsor != nullptr ? FoundingFlagOf(config_) != 0 : !config_.restore_from.empty() || MayFormEmpty(config_);
+    const bool has_flag = !config_.restore_from.empty() || (sponsor != nullptr ? config_.form_empty : forms_empty_);
     // A late archive may show that a flag is left over, or that the cluster has begun empty without any consent.
     const bool may_object = has_flag ? config_.archive_dir != config_.restore_from && !config_.repeat_restore
                                      : sponsor == nullptr || sponsor->rollback_index() == 0;
@@ -554,6 +553,7 @@ class Lobby {
   FoundData data_;
   Inquiry inquiry_;
   ArchivedRun archived_run_{&config_};
+  const bool forms_empty_ = MayFormEmpty(config_);  // A new directory uses the flag up.
   absl::Time next_look_ = absl::InfinitePast();
   absl::Time observes_from_ = absl::InfinitePast();
   absl::Time keeps_reason_until_ = absl::InfinitePast();  // The next agreement must not hide why a forming has failed.

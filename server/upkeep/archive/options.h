@@ -38,7 +38,7 @@ struct ArchiverOptions {
 
   uint64_t cluster_id = 0;
   uint64_t directory_id = 0;
-  uint64_t process = 0;  // It is random for each start.
+  uint64_t process = 0;        // It is random for each start.
   uint32_t founding_flag = 0;  // As in FileHeader.
   std::string member_name;
   std::string data_dir;

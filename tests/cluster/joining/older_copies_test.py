@@ -957,7 +957,7 @@ class ArchiveBranchTest(OutageCase):
             self.launch(c)
             if write_there:
                 c.do(*write_there)
-            self.wait(lambda: c.metric("keel_archive_lag_seconds") == 0)
+            self.wait(lambda c=c: c.metric("keel_archive_lag_seconds") == 0)
             c.stop()
             self.go_back(a, b)
             if write_there:
@@ -968,7 +968,7 @@ class ArchiveBranchTest(OutageCase):
                 kill(a)
                 a.set("--archive-base-interval=1s", "--archive-retention=1s")
                 self.launch(a)
-                self.wait(lambda: "keeping expired files" in a.log() or expired - set(glob.glob("archive/*.base")))
+                self.wait(lambda a=a, old=expired: "keeping expired files" in a.log() or old - set(glob.glob("archive/*.base")))
                 self.assertEqual(glob.glob("archive/lost-*"), [])
                 self.assertNotIn("has writes that this cluster lacks", a.log() + b.log())
             kill(a, b)
