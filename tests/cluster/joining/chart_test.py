@@ -255,6 +255,7 @@ class ChartTest(JoinCase):
         self.helm("lint", CHART, "--strict")
         for setting in "size=4", "size=0", "replicas=3", "tls.mode=existing", "restore.from=archive", "archive.url=gs://bucket":
             self.assertIn(setting.split("=")[0].split(".")[-1], self.helm("template", CHART, f"--set={setting}", fails=True))
+        self.assertIn("-a40-h-u-", self.helm("template", CHART, "--set=recover=loss-8822596e-17-a40-h-u-202701092230"))
         self.assertIn("dns.user", self.helm("template", CHART, "--set=dns.enabled=true", fails=True))
         self.assertEqual(*(self.helm("template", CHART, "--set=generateSecrets=false") for _ in range(2)))
         for way in "--set=assignedUserIds=true", "--api-versions=security.openshift.io/v1":
