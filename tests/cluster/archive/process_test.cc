@@ -183,10 +183,13 @@ TEST_F(ArchivingClusterTest, CatchesUpAfterTheArchiveDiskWasFull) {
   if (!disk.is_mounted()) GTEST_SKIP() << disk.why_not();
   StartArchiving(1, "--archive-dir=" + archive_);
   AwaitArchived();
-  std::ofstream(archive_ + "/.filler") << std::string(8 << 20, 'x');
   auto client = Connect();
   Writers writers(*client, 1);
-  WaitFor("n1.log", "No space left on device");
+  // The file system may release reserved blocks after it has refused a write, so one filling is not enough.
+  ASSERT_TRUE(Eventually([&] {
+    std::ofstream(archive_ + "/.filler", std::ios::app) << std::string(8 << 20, 'x');
+    return absl::StrContains(Read("n1.log"), "No space left on device");
+  }));
   ASSERT_TRUE(writers.AwaitMore(100));
   writers.Stop();
   EXPECT_GT(Metric(0, "keel_archive_failures_total"), 0);
