@@ -7,6 +7,7 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/match.h"
 #include "base/random.h"
 #include "server/upkeep/archive/format.h"
 #include "tests/cluster/end_to_end/fixture.h"
