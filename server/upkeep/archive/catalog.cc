@@ -248,7 +248,6 @@ Moment LastMomentOf(const History& history) {
   return last;
 }
 
-// The last file may be that of a lagging member.
 std::set<uint32_t> FoundingFlagsOf(const History& history) {
   const FileList files = UsableFilesOf(history);
   if (files.empty()) return {};
@@ -262,6 +261,7 @@ std::set<uint32_t> FoundingFlagsOf(const History& history) {
   return flags;
 }
 
+// The last file may be that of a lagging member.
 int64_t HighestRevisionOf(const History& history) {
   int64_t revision = 0;
   for (const ArchiveFile& file : history.files) {
