@@ -38,6 +38,11 @@ if(PROJECT_IS_TOP_LEVEL)
   if(KEEL_CCACHE)
     # Without this setting ccache stores neither a precompiled header nor what is compiled with it.
     set(CMAKE_CXX_COMPILER_LAUNCHER CCACHE_SLOPPINESS=pch_defines,time_macros "${KEEL_CCACHE}")
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+      # ccache cannot tell which compiler a script named c++ runs. It would then tie a precompiled header to the times of
+      # its files, as Clang needs, and another checkout would compile everything again.
+      list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_COMPILERTYPE=gcc)
+    endif()
   endif()
   # Huge pages for malloc and rarer garbage collections save the compiler about a tenth of its time.
   list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
