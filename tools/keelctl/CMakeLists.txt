@@ -17,6 +17,7 @@ target_sources(keel_ctl PRIVATE $<TARGET_OBJECTS:keel_ctl_parsers> $<TARGET_OBJE
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main/keelctl_main.cc)
   add_executable(keelctl main/keelctl_main.cc)
   keel_compile_together(keelctl)
+  keel_static_runtime(keelctl GRPC)
   target_link_libraries(keelctl PRIVATE keel_ctl keel_warnings)
   set_target_properties(keelctl PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
   # The manual page and the shells' completions say what the program that was just built says.
