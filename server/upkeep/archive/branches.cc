@@ -45,14 +45,29 @@ const ArchiveFile* FindContradiction(const ArchiveFile* file, const std::map<uin
              : nullptr;
 }
 
-// Adds the files that contradict a later one. A directory's further files may lie beyond the kept side's last entry,
-// where nothing contradicts them. So they are added too, if the directory has ended before that side's file.
+// Returns the last ancestry that the process behind the first of these files has archived, or an empty one.
+joining::Ancestry AncestryOfFirst(const FileList& latest_first) {
+  for (const ArchiveFile* const file : latest_first) {
+    const FileHeader& first = latest_first.front()->header;
+    if (file->header.writer_process != first.writer_process || file->header.past.empty()) continue;
+    // A process that was set back with its memory has had another ancestry before.
+    if (const joining::Past past = PastIn(file->header); !RulesOutEndOf(past.ancestry(), first)) return past.ancestry();
+  }
+  return {};
+}
+
+// Adds the files that contradict a later one. Across a gap only the ancestry of the latest one can show that.
+// A directory's further files may lie beyond the kept side's last entry, where nothing contradicts them. So they are
+// added too, if the directory has ended before that side's file.
 void AddContradictedFiles(const FileList& latest_first, FileSet* abandoned) {
+  const joining::Ancestry ancestry = AncestryOfFirst(latest_first);
   std::map<uint64_t, const ArchiveFile*> kept;
   std::map<uint64_t, FileList> later;  // The kept files by directory, the latest first.
   for (const ArchiveFile* const file : latest_first) {
     FileList& further = later[file->name.directory_id];
-    if (const ArchiveFile* const rival = FindContradiction(file, kept); rival != nullptr) {
+    const ArchiveFile* rival = FindContradiction(file, kept);
+    if (rival == nullptr && RulesOutEndOf(ancestry, file->header)) rival = latest_first.front();
+    if (rival != nullptr) {
       abandoned->insert(file);
       if (further.empty() || EndTime(further.front()) >= ServedTime(rival) || !GoesOnFrom(further.back(), file))
         continue;

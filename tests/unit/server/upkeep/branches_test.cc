@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <algorithm>
 #include <map>
+#include "server/cluster/peer/ancestry.h"
 #include "server/upkeep/archive/contest.h"
 
 namespace keel::server::archive {
@@ -36,6 +37,15 @@ class BranchesTest : public ::testing::Test {
                             .first = std::exchange(ends_.try_emplace(directory, last).first->second, last),
                             .last = last};
     history_.files.push_back({.name = FileName::Of(header), .checked = Checked::kHeader, .header = header});
+  }
+
+  // Makes the last file say that its writer's term 2 has ended at this entry, and that its present term has followed.
+  void NameAncestry(uint64_t last_old_index) {
+    FileHeader& header = history_.files.back().header;
+    joining::Past past;
+    for (const Position& entry : {Old(1), Old(last_old_index), Old(last_old_index + 1, header.last.position.term)})
+      ExtendAncestry(TermOf({raft::Term(entry.term), raft::Index(entry.index)}, 0), past.mutable_ancestry());
+    header.past = past.SerializeAsString();
   }
 
   // The next files do not go on from the present ones, because the retention has removed those in between.
@@ -223,6 +233,35 @@ TEST_F(BranchesTest, CopiesFromBeforeTheRetainedFilesAreAnotherSideEvenInTheSame
   }
   ASSERT_EQ(Separated().size(), 2U);
   EXPECT_EQ(Kept().files.back().header.last.position, Old(14, 3));
+}
+
+TEST_F(BranchesTest, AnAncestryTellsGivenUpWritesFromThoseBeforeAGap) {
+  for (const uint64_t last_kept : {10U, 20U}) {
+    for (const Position& resumed : {Old(50, 3), Recovered(50)}) {
+      Share();
+      Add(kOther, 20, Old(20));
+      Add(kJoiner, 100, resumed);
+      NameAncestry(last_kept);
+      EXPECT_EQ(Separated().size(), last_kept == 10 ? 2U : 1U);
+      EXPECT_EQ((Kept().files.end() - 2)->header.last.position, Old(last_kept));
+      ExpectKept(resumed);
+      TakeFiles();
+      BreakChains();
+    }
+  }
+}
+
+TEST_F(BranchesTest, ALossBeginsWithItsFirstFileEvenIfOnlyLaterOnesAreContradicted) {
+  Share();
+  Add(kOther, 20, Old(11));
+  Add(kOther, 30, Old(40));
+  Add(kJoiner, 100, Old(20, 3));
+  NameAncestry(10);
+  Add(kJoiner, 110, Old(50, 3));
+  const std::vector<LossNote> losses = FindUnaskedLosses({.histories = Separated()});
+  ASSERT_EQ(losses.size(), 1U);
+  EXPECT_EQ(losses[0].revision, 40);
+  EXPECT_EQ(absl::ToUnixSeconds(losses[0].since), 1'800'000'019);
 }
 
 // The last file is that of a member which has been cut off, and the clocks differ by a little.
