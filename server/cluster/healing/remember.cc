@@ -98,6 +98,14 @@ void Remember(const Situation& situation, const Survey& survey, const Decision& 
     RememberStart(situation, decision, record);
 }
 
+bool HasNewsToRemember(const Situation& situation, const Survey& survey, const Decision& decision,
+                       const joining::Record& record) {
+  joining::Record edited = record;
+  Remember(situation, survey, decision, &edited);
+  edited.set_witnessed_index(record.witnessed_index());
+  return edited.SerializeAsString() != record.SerializeAsString();
+}
+
 joining::Record RecordAfterLeaving(const joining::Record& record) {
   joining::Record kept;
   kept.set_has_left(true);

@@ -139,7 +139,9 @@ class Lobby {
     if (!have_drained && (begins_rollback || (decision.accepts_loss && inquiry_.AnnouncesRollback(situation))))
       decision = {kWait, "waiting until the other members hold their clients back"};
     const auto remember = [&](joining::Record& record) { Remember(situation, survey, decision, &record); };
-    if (decision.step == kWait) {
+    // The member may be killed once it has said why it waits, so it stores any news first. That needs a fresh look.
+    const bool has_news = !looks && HasNewsToRemember(situation, survey, decision, data_.join_file().record());
+    if (decision.step == kWait && !has_news) {
       if (looks) KEEL_RETURN_IF_ERROR(data_.join_file().Update(remember));
       if (Fellows(situation.own, survey).Newest(&joining::Standing::leads) != nullptr) holds_force_ = false;
       const Situation shown = AsShown(situation);

@@ -1,6 +1,10 @@
 """A recovery on a copy or on a retired disk does not overrule its cluster (docs/outage.md, "Two sides")."""
 
+import fcntl
+import os
 import shutil
+import signal
+import time
 
 from outage_test import QUICK, kill, set_aside
 from sides import SidesCase
@@ -12,6 +16,15 @@ class RecoveredCopiesTest(SidesCase):
         shutil.copytree(member.name, clone.name)
         clone.set("--force-new-cluster", "--initial-cluster-state=existing")
         return clone
+
+    def launch_on_slow_disk(self, member):
+        """Makes the member's first look at its files take three seconds, so that it puts the next one off."""
+        with open(f"{member.name}/APPLIED", "rb") as file:
+            fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # This signal is ignored, unlike the default one.
+            fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+            member.launch()
+            self.wait(lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK)
+            time.sleep(3)
 
     def test_a_forced_copy_does_not_take_the_place_of_its_stopped_original(self):
         a, b, _ = self.launch(*self.static(3))
@@ -77,12 +90,28 @@ class RecoveredCopiesTest(SidesCase):
             self.says(member, "if that was a drill on a copy")
         added = self.add(clone)
         for member in a, b:
-            # It exits if the recovered member answers first, and waits if the added one does.
-            self.wait(lambda each=member: each.process.poll() is not None or "another founding of this" in each.log())
+            # It exits if the recovered member answers first, and waits if the added one does, which at first knows nothing.
+            self.wait(lambda each=member: each.process.poll() is not None or f"{added.name} has the longer log" in each.log())
         kill(clone, added, a, b)
         for member in a, b, c:
             member.launch()
         self.advice(f"bring back (the members that|{added.name} with).*--recover=", a, b, c)
+
+    def test_a_waiting_member_with_a_slow_disk_stores_a_recovery_before_it_reports_it(self):
+        a, b, c = self.launch(*self.static(3))
+        kill(a, b, c)
+        (clone,) = self.launch(self.forced_copy(c))
+        clone.pause()
+        os.rename(f"{a.name}/log", "away")
+        self.launch_on_slow_disk(a)
+        self.says(a, "mount the log")
+        clone.resume()
+        self.says(a, "if that was a drill on a copy")
+        kill(a, clone)
+        os.rename("away", f"{a.name}/log")
+        a.launch()
+        b.launch()
+        self.advice(f"was recovered at {clone.peer_url}.*start the original", a, b)
 
     def test_a_recovery_from_before_a_removal_does_not_stop_the_members_that_start_later(self):
         a, b, c = self.launch(*self.static(3))
