@@ -124,7 +124,7 @@ FirstData LookAtFirstData(const Config& config) {
       archived = FindArchiveReach({.place = config.archive_dir}).value_or(ArchiveReach());
     }
     data.archived_revision = archived.revision;
-    data.source.set_is_spent(HasServedBeyond(config, data.source) || HasArchivedBeyond(config, data.source, archived));
+    data.source.set_is_spent(IsSpent(config, data.source, archived));
   } else if (!config.archive_dir.empty()) {
     const absl::StatusOr<archive::Catalog> catalog = ListArchive(config.archive_dir, archive::Checked::kName);
     data.has_archived_files = catalog.ok() && !catalog->histories.empty();

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "base/sha256.h"
+#include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/location.h"
 
 namespace keel::server {
@@ -66,6 +67,10 @@ bool HasArchivedBeyond(const Config& config, const joining::RestoreSource& sourc
   const uint32_t flag = FoundingFlagOf(config);
   if (flag == 0 || !archived.founding_flags.contains(flag) || config.restore_from == config.archive_dir) return false;
   return archived.revision > std::max<int64_t>(source.archive_revision(), 1);
+}
+
+bool IsSpent(const Config& config, const joining::RestoreSource& source, const ArchiveReach& archived) {
+  return HasServedBeyond(config, source) || HasArchivedBeyond(config, source, archived);
 }
 
 }  // namespace keel::server

@@ -20,4 +20,7 @@ uint32_t FoundingFlagOf(const Config& config);
 // --form-empty, and may have writes that `source` lacks. Unlike a note, the archive outlasts the loss of all hosts.
 bool HasArchivedBeyond(const Config& config, const joining::RestoreSource& source, const ArchiveReach& archived);
 
+// Returns true if the member's note or its archive shows that --restore-from is left over from an earlier restore.
+bool IsSpent(const Config& config, const joining::RestoreSource& source, const ArchiveReach& archived);
+
 }  // namespace keel::server

@@ -224,8 +224,7 @@ void Inquiry::LookAtArchive(ArchiveQuestion question, const std::string& restore
     *source = DescribeRestoreSource(restore_from);
   };
   archive_looks_.Run(look, [this, reach, source, began, asked_for = question.directories] {
-    source->set_is_spent(HasServedBeyond(config_, *source) ||
-                         HasArchivedBeyond(config_, *source, reach->value_or(ArchiveReach())));
+    source->set_is_spent(IsSpent(config_, *source, reach->value_or(ArchiveReach())));
     const absl::Time now = Clock::Real().Now();
     absl::MutexLock report_lock(&mu_);
     archive_reach_ = *reach;

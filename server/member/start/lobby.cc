@@ -392,13 +392,12 @@ class Lobby {
     // A late archive may show that a flag is left over, or that the cluster has begun empty without any consent.
     const bool may_object = has_flag ? config_.archive_dir != config_.restore_from && !config_.repeat_restore
                                      : sponsor == nullptr || sponsor->rollback_index() == 0;
-    const bool counts_others = may_object && (sponsor == nullptr || archived_run_.FindHighestRevision() <= 1);
+    std::optional<EarlierClusters> earlier;
+    if (may_object && (sponsor == nullptr || archived_run_.FindHighestRevision() <= 1))
+      earlier = {has_flag ? FoundingFlagOf(config_) : 0, std::max<int64_t>(loaded_revision, 1)};
     const auto note = [&](joining::Record& record) {
       record.clear_pauses();  // A restore that has failed may have left one.
-      if (config_.archive_dir.empty() || (sponsor == nullptr && !counts_others)) return;
-      BeginFirstPause(sponsor, &record);
-      if (!counts_others) return;
-      CountEarlierClusters(has_flag ? FoundingFlagOf(config_) : 0, std::max<int64_t>(loaded_revision, 1), &record);
+      if (!config_.archive_dir.empty()) BeginFirstPause(sponsor, earlier, &record);
     };
     file->Update(note).IgnoreError();
   }

@@ -38,17 +38,19 @@ void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record) {
   pause.set_held_index(held_index);
 }
 
-void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record) {
+void BeginFirstPause(const joining::Standing* sponsor, std::optional<EarlierClusters> earlier,
+                     joining::Record* record) {
   record->clear_pauses();
+  if (sponsor == nullptr && !earlier.has_value()) return;
   BeginPause(absl::UnixEpoch(), sponsor != nullptr ? sponsor->applied_index() : 0, record);
+  joining::Pause& pause = *record->mutable_pauses(0);
+  if (earlier.has_value()) {
+    pause.set_founding_flag(earlier->founding_flag);
+    pause.set_loaded_revision(earlier->loaded_revision);
+  }
   if (sponsor == nullptr) return;
-  record->mutable_pauses(0)->set_ends_by_joining(true);
-  *record->mutable_pauses(0)->mutable_ancestry() = sponsor->ancestry();
-}
-
-void CountEarlierClusters(uint32_t founding_flag, int64_t loaded_revision, joining::Record* record) {
-  record->mutable_pauses(0)->set_founding_flag(founding_flag);
-  record->mutable_pauses(0)->set_loaded_revision(loaded_revision);
+  pause.set_ends_by_joining(true);
+  *pause.mutable_ancestry() = sponsor->ancestry();
 }
 
 bool PrecedesOutages(const joining::Pause& pause) { return pause.ends_by_joining() || pause.founding_flag() != 0; }

@@ -18,10 +18,16 @@ bool IsPaused(const joining::Record& record);
 // Notes that the member has not served since `from`, when it had that entry. An earlier pause that has not ended goes
 // on.
 void BeginPause(absl::Time from, uint64_t held_index, joining::Record* record);
-// Does the same for the time before a first start. `sponsor` is of the cluster, or null if that is new too.
-void BeginFirstPause(const joining::Standing* sponsor, joining::Record* record);
-// Says which earlier clusters count for that pause if a late archive shows them. The values are as in archive::Pause.
-void CountEarlierClusters(uint32_t founding_flag, int64_t loaded_revision, joining::Record* record);
+
+// Says which earlier clusters count for a first pause if a late archive shows them. The values are as in
+// archive::Pause.
+struct EarlierClusters {
+  uint32_t founding_flag = 0;
+  int64_t loaded_revision = 1;
+};
+// Replaces all pauses by the time before a first start. `sponsor` is of the cluster, or null if that is new too. A new
+// cluster can only lack the writes of `earlier` ones, so without them it has no pause.
+void BeginFirstPause(const joining::Standing* sponsor, std::optional<EarlierClusters> earlier, joining::Record* record);
 // Returns true if the pause reaches back to the founding, so that the consent for an outage does not cover it.
 bool PrecedesOutages(const joining::Pause& pause);
 // Notes that a read with a quorum, which began at `until`, has left the member at `resumed`.
