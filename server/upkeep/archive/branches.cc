@@ -45,13 +45,16 @@ const ArchiveFile* FindContradiction(const ArchiveFile* file, const std::map<uin
              : nullptr;
 }
 
-// Returns the last ancestry that the process behind the first of these files has archived, or an empty one.
-joining::Ancestry AncestryOfFirst(const FileList& latest_first) {
-  for (const ArchiveFile* const file : latest_first) {
-    const FileHeader& first = latest_first.front()->header;
-    if (file->header.writer_process != first.writer_process || file->header.past.empty()) continue;
+// Returns the last ancestry that the writer of `end` has put into one of the `files`, or an empty one.
+joining::Ancestry AncestryBehind(const ArchiveFile* end, FileList files) {
+  std::erase_if(files, [end](const ArchiveFile* file) {
+    return file->header.writer_process != end->header.writer_process || file->header.past.empty();
+  });
+  std::ranges::sort(files, std::greater(), [](const ArchiveFile* file) { return file->name.sequence; });
+  for (const ArchiveFile* const file : files) {
+    const joining::Past past = PastIn(file->header);
     // A process that was set back with its memory has had another ancestry before.
-    if (const joining::Past past = PastIn(file->header); !RulesOutEndOf(past.ancestry(), first)) return past.ancestry();
+    if (!RulesOutEndOf(past.ancestry(), end->header)) return past.ancestry();
   }
   return {};
 }
@@ -60,7 +63,8 @@ joining::Ancestry AncestryOfFirst(const FileList& latest_first) {
 // A directory's further files may lie beyond the kept side's last entry, where nothing contradicts them. So they are
 // added too, if the directory has ended before that side's file.
 void AddContradictedFiles(const FileList& latest_first, FileSet* abandoned) {
-  const joining::Ancestry ancestry = AncestryOfFirst(latest_first);
+  if (latest_first.empty()) return;
+  const joining::Ancestry ancestry = AncestryBehind(latest_first.front(), latest_first);
   std::map<uint64_t, const ArchiveFile*> kept;
   std::map<uint64_t, FileList> later;  // The kept files by directory, the latest first.
   for (const ArchiveFile* const file : latest_first) {
@@ -240,9 +244,14 @@ std::vector<LossNote> FindLosses(const Catalog& separated, bool only_rewound) {
     FileList own = UsableFilesOf(*branch);
     std::erase_if(own, [&listed](const ArchiveFile* file) { return !listed.insert(BranchIdOf(*file)).second; });
     if (!branch->is_abandoned || own.empty()) continue;
-    const bool is_rewound = HasGoneOnRewound(kept, *branch, own);
-    if (is_rewound || (!only_rewound && HasGoneOnUnasked(kept, own))) losses.push_back(LastLossOf(own));
-    if (is_rewound) losses.back().process = branch->id;
+    if (HasGoneOnRewound(kept, *branch, own)) {
+      losses.push_back(LastLossOf(own));
+      losses.back().process = branch->id;
+    } else if (!only_rewound && HasGoneOnUnasked(kept, own)) {
+      const joining::Ancestry ancestry = AncestryBehind(LastOf(kept), kept);
+      std::erase_if(own, [&ancestry](const ArchiveFile* file) { return HasWritesOf(ancestry, file->header); });
+      if (!own.empty()) losses.push_back(LastLossOf(own));
+    }
   }
   return losses;
 }

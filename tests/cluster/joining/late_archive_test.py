@@ -581,6 +581,21 @@ class PartlyArchivingTest(ArchiveCase):
             self.assertEqual(f"lacks writes at revision {reached}," in refusal, not is_recovery, refusal)
             kill(a, b)
 
+    def test_prune_notes_no_branch_on_which_no_client_has_written(self):
+        (a,) = self.launch(*self.static(1, *by_command()))
+        self.archive(a, "early")
+        a.stop()
+        shutil.copytree(a.name, a.name + ".copy")
+        for _ in range(2):
+            files = len(os.listdir("archive"))
+            self.launch(a)
+            self.wait(lambda files=files: len(os.listdir("archive")) > files + 2)
+            a.stop()
+        self.archive(*self.launch(*without_notes(a)), "new", 5)
+        self.archive(a, "new")
+        self.assertIn(b"abandoned", must(KEELCTL, "archive", "status", "archive"))
+        must(KEELCTL, "archive", "prune", "archive", "--retention=1h")
+
     def test_prune_takes_no_lost_writes_for_a_gap(self):
         for count, elections in (3, 0), (3, 2), (4, 0):
             *others, successor = members = self.members(count, *QUICK)
