@@ -246,6 +246,8 @@ void Sealer::Seal(bool everything) {
   everything = everything ||
                (!pending_.empty() &&
                 pending_.back().moment.position.revision - progress_.sealed->position.revision >= kRevisionSkipMin);
+  // They also follow the branch that has served last, which a piece from a time without a quorum does not show.
+  everything = everything || (progress_.sealed->unconfirmed > kUpToDate && parts_.timeline->is_up_to_date());
   // Records the current time even without writes, to show that the archive is up to date. Skips that if it would add a
   // file without entries to an upload backlog.
   if (everything && HasRoomForPiece() && (HasPendingChanges() || parts_.uploader->backlog().files == 0)) {

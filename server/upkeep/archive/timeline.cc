@@ -84,6 +84,11 @@ bool Timeline::was_confirmed() const {
   return confirmed_ != absl::InfinitePast();
 }
 
+bool Timeline::is_up_to_date() const {
+  absl::MutexLock lock(&mu_);
+  return clock_.Now() - confirmed_ <= kUpToDate;
+}
+
 void Timeline::MarkIdle() {
   absl::MutexLock lock(&mu_);
   if (applying_.has_value() || clock_.Now() - confirmed_ > kUpToDate) return;

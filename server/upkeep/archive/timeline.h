@@ -36,6 +36,7 @@ class Timeline {
   // Records that everything committed before the monotonic time `asked` has been applied.
   void Confirm(absl::Time asked);
   bool was_confirmed() const;
+  bool is_up_to_date() const;
   // Adds a stamp that says that nothing has changed until now, if the member is up to date and is not applying.
   void MarkIdle();
 
