@@ -122,7 +122,8 @@ absl::StatusOr<archive::ToRevision> FindDelete(const ToBeforeDelete& target, arc
       absl::CHexEscape(target.key), "\" in its newest window, which begins with ", archive::MomentText(plan.base.first),
       last.keys > 0 ? "; keys that begin with it were deleted, which --prefix finds"
                     : "; a delete of the last seconds may not be archived yet, and one before a gap needs "
-                      "--to-revision or --to-time"));
+                      "--to-revision or --to-time",
+      plan.warning.empty() ? "" : "; ", plan.warning));
 }
 
 bool IsEncrypted(const archive::Plan& plan) {

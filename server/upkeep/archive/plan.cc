@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "base/status_macros.h"
 #include "server/upkeep/archive/branches.h"
+#include "server/upkeep/archive/file_facts.h"
 #include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/lost_side.h"
 #include "server/upkeep/archive/time_search.h"
@@ -26,9 +27,9 @@ std::string HistoryText(const History& history) {
 }
 
 // Returns the branch with this id, or else the newest one that has gone on from it. Returns null if there is none.
-History* FindBranch(uint64_t id, Catalog* catalog) {
-  History* found = nullptr;
-  for (History& history : catalog->histories) {
+const History* FindBranch(uint64_t id, const Catalog& catalog) {
+  const History* found = nullptr;
+  for (const History& history : catalog.histories) {
     if (history.is_abandoned && history.id == id) return &history;
     if (std::ranges::count(history.files, id, BranchIdOf) > 0) found = &history;
   }
@@ -44,7 +45,7 @@ absl::Status ContestError(const History& history) {
       IdText(history.contested_id), "`", rivals));
 }
 
-absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selection) {
+absl::StatusOr<History> SelectHistory(const Catalog& catalog, const Selection& selection) {
   const std::string& wanted = selection.history;
   if (catalog.histories.empty()) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -53,9 +54,9 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
   }
   uint64_t id = 0;
   const bool is_id = absl::SimpleHexAtoi(wanted, &id);
-  if (History* const branch = is_id ? FindBranch(id, &catalog) : nullptr; branch != nullptr) return std::move(*branch);
-  std::vector<History*> fitting;
-  for (History& history : catalog.histories) {
+  if (const History* const branch = is_id ? FindBranch(id, catalog) : nullptr; branch != nullptr) return *branch;
+  std::vector<const History*> fitting;
+  for (const History& history : catalog.histories) {
     if (history.is_abandoned) continue;
     // Accepts any member's directory id, because the id that names a history changes as its files expire.
     const bool is_named =
@@ -68,7 +69,7 @@ absl::StatusOr<History> SelectHistory(Catalog catalog, const Selection& selectio
   if (!std::ranges::all_of(fitting, &History::is_cold))
     std::erase_if(fitting, [](const History* each) { return each->is_cold(); });
   if (fitting.size() == 1 && fitting[0]->is_contested() && !selection.takes_newest) return ContestError(*fitting[0]);
-  if (fitting.size() == 1 || (selection.takes_newest && !fitting.empty())) return std::move(*fitting.back());
+  if (fitting.size() == 1 || (selection.takes_newest && !fitting.empty())) return *fitting.back();
   const std::string all =
       absl::StrJoin(catalog.histories, ", ", [](std::string* out, const History& each) { *out += HistoryText(each); });
   if (fitting.empty()) {
@@ -332,8 +333,9 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
   Selection narrowed = selection;
   KEEL_RETURN_IF_ERROR(KeepFilesUntil(&narrowed, &catalog));
   SeparateBranches(&catalog);
-  KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(std::move(catalog), narrowed));
+  KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(catalog, narrowed));
   Planner planner(dir, std::move(history));
+  if (planner.history_.abandoned_id != 0) planner.NoteBranches(catalog);
   planner.highest_revision_ = highest_revision;
   const auto rank = [](const ArchiveFile& file) {
     return std::pair(file.header.last.position.term, file.name.last_index);
@@ -343,6 +345,39 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
   DropFilesAtForks(&planner.history_);
   if (selection.tries_members) KEEL_RETURN_IF_ERROR(planner.TryMembers());
   return planner;
+}
+
+void Planner::NoteBranches(const Catalog& separated) {
+  std::set<uint64_t> kept;
+  for (const ArchiveFile& file : history_.files) kept.insert(BranchIdOf(file));
+  for (const History& history : separated.histories) {
+    if (!history.is_abandoned && history.id == history_.id) return;
+    if (!history.is_abandoned) branches_.clear();  // The branches so far are those of another history.
+    if (!history.is_abandoned || history.is_caught_up_with) continue;
+    Branch branch{history.id, absl::InfiniteFuture(), absl::InfinitePast()};
+    for (const ArchiveFile* const file : UsableFilesOf(history)) {
+      if (kept.contains(BranchIdOf(*file))) continue;
+      branch.from = std::min(branch.from, file->header.earliest);
+      branch.until = std::max(branch.until, file->header.latest);
+    }
+    branches_.push_back(branch);
+  }
+}
+
+std::string Planner::BranchesText(const Target& target) const {
+  const auto restore = [](uint64_t id) {
+    return absl::StrCat("; `keelctl restore --history ", IdText(id), "` gives ");
+  };
+  if (history_.is_contested())
+    return absl::StrCat("another side has written too", restore(history_.abandoned_id), "the writes of that side");
+  const auto* const to = std::get_if<ToTime>(&target);
+  // A later branch from the same copy also begins at the fork, but has not served until the earlier one had ended.
+  const auto served = std::ranges::find_if(
+      branches_, [to](const Branch& each) { return to != nullptr && each.from <= to->time && to->time <= each.until; });
+  return absl::StrCat("the cluster once went back to an earlier state",
+                      restore(served != branches_.end() ? served->id : history_.abandoned_id),
+                      served != branches_.end() ? "the writes of that time" : "the writes that it left behind",
+                      branches_.size() > 1 ? ", and `keelctl archive status` lists further branches" : "");
 }
 
 absl::Status Planner::TryMembers() {
@@ -377,11 +412,7 @@ absl::StatusOr<Plan> Planner::PlanFor(const Target& target) {
   const auto warn = [&plan](const auto&... text) {
     absl::StrAppend(&plan->warning, plan->warning.empty() ? "" : "; ", text...);
   };
-  if (history_.abandoned_id != 0) {
-    warn(history_.is_contested() ? "another side has written too" : "the cluster once went back to an earlier state",
-         "; `keelctl restore --history ", IdText(history_.abandoned_id), "` gives the writes ",
-         history_.is_contested() ? "of that side" : "that it left behind");
-  }
+  if (history_.abandoned_id != 0) warn(BranchesText(target));
   for (const auto& [directory, name] : passed_over_) {
     warn("files of the member ", name,
          " cannot be decrypted or read, and were passed over; compare the members' --archive-recipient with the "

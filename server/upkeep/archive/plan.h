@@ -78,8 +78,17 @@ class Planner {
   int64_t highest_revision() const { return highest_revision_; }
 
  private:
+  // The files that only an abandoned branch has cover these times.
+  struct Branch {
+    uint64_t id = 0;
+    absl::Time from;
+    absl::Time until;
+  };
+
   Planner(Location dir, History history) : dir_(std::move(dir)), history_(std::move(history)) {}
 
+  void NoteBranches(const Catalog& separated);
+  std::string BranchesText(const Target& target) const;
   absl::Status TryMembers();
   absl::StatusOr<Plan> FindPlan(const Target& target);
   // Verifies the checksums of the files that `wanted` selects. Returns true if all are usable.
@@ -88,6 +97,7 @@ class Planner {
 
   Location dir_;
   History history_;
+  std::vector<Branch> branches_;  // The oldest is first.
   int64_t highest_revision_ = 0;
   // These files have the highest index, and the highest term. The selection may leave their members out.
   std::vector<ArchiveFile> furthest_;

@@ -1,9 +1,11 @@
 """Members that have served without the writes in their archive say so, and remove none of them (docs/outage.md)."""
 
+import datetime
 import glob
 import json
 import os
 import pathlib
+import re
 import shutil
 
 from backups import restore_flags
@@ -44,6 +46,10 @@ def by_command():
     shutil.rmtree("archive", ignore_errors=True)
     os.mkdir("archive")
     return f"--archive-command=cp %p {os.getcwd()}/archive/%f", FLAGS[1]
+
+
+def last_index(names):
+    return max(int(name.split("-")[3]) for name in names)
 
 
 def last_leader(member):
@@ -581,6 +587,45 @@ class PartlyArchivingTest(ArchiveCase):
             self.assertEqual(f"lacks writes at revision {reached}," in refusal, not is_recovery, refusal)
             kill(a, b)
 
+    def go_back_on_purpose(self, member, key):
+        """Starts the member on its copy, and writes the key before it archives again."""
+        member.stop()
+        shutil.rmtree(member.name)
+        shutil.copytree(member.name + ".copy", member.name)
+        remove_note(member.name)
+        del member.settings["archive-dir"]
+        self.put(*self.launch(member), key)
+        member.stop()
+        member.set(FLAGS[0])
+        self.launch(member)
+
+    def test_a_restore_follows_a_deliberate_rollback_before_the_first_regular_piece(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        self.archive(a, "early")
+        copy(a)
+        self.archive(a, "bad", 5)
+        a.set("--archive-interval=1h")
+        self.go_back_on_purpose(a, "good")
+        self.wait(lambda: "to revision 3 " in run(KEELCTL, "archive", "status", "archive").text.rpartition("history ")[2])
+        kill(a)
+        self.assertEqual(self.restored_keys(), ["early", "good"])
+
+    def test_a_restore_to_a_time_names_the_branch_that_has_served_then(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        self.archive(a, "early")
+        copy(a)
+        self.archive(a, "first", 5)
+        then = f"--to-time={datetime.datetime.now(datetime.UTC).isoformat()}"
+        a.do("del", "early")
+        for key in "second", "third":
+            self.go_back_on_purpose(a, key)
+            self.archive(a, key, len(key) * 2)
+        a.stop()
+        restore = KEELCTL, "restore", "--from=archive", "--data-dir=restored"
+        self.assertIn("--history", run(*restore, "--to-before-delete=early").text)
+        branch = re.search(r"--history (\w+)` gives the writes of that time", run(*restore, then).text)[1]
+        self.assertEqual(self.restored_keys(then, f"--history={branch}"), ["early", "first"])
+
     def test_prune_notes_no_branch_on_which_no_client_has_written(self):
         (a,) = self.launch(*self.static(1, *by_command()))
         self.archive(a, "early")
@@ -607,8 +652,8 @@ class PartlyArchivingTest(ArchiveCase):
             successor.set(BRIEF[0])
             self.archive(*self.launch(successor), "new")
             # A joiner takes its first base before it is up to date, and only a base beyond the lost branch replaces that.
-            bases = set(glob.glob("archive/*.base"))
-            self.wait(lambda member=successor, bases=bases: self.archive(member, "new") and set(glob.glob("archive/*.base")) - bases)
+            end = last_index(lost)
+            self.wait(lambda member=successor, end=end: self.archive(member, "new") and last_index(glob.glob("archive/*.base")) > end)
             self.archive(successor, "new")
             self.assertIn(f"lacks writes at revision {reached},", run(*PRUNE).text)
             self.assertLessEqual(lost, set(os.listdir("archive")))
