@@ -108,7 +108,8 @@ Autopilot::Step Autopilot::AdoptSize() const {
     is_new = is_new || profile.declared_at() > facts_.layout.declared_at();
     ++voters;
   }
-  const bool is_forming = facts_.layout.size() == 0;
+  // New members refuse clients until there is a size, which protects no write if the leader serves already.
+  const bool is_forming = facts_.layout.size() == 0 && !options_.has_served;
   if (!is_new || size == facts_.layout.declared_size() || (is_forming && voters < size) || !HasQuorumWithout(0))
     return {};
   return {.what = absl::StrCat(

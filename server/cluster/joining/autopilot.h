@@ -22,6 +22,7 @@ class Autopilot {
     // at another address takes its name.
     absl::Duration stable = absl::Seconds(10);
     absl::Duration remove_dead_after = absl::ZeroDuration();  // Zero keeps dead members.
+    bool has_served = false;  // The leader has not begun empty with --join, or has opened to clients before this start.
   };
   struct Facts {
     absl::Time now;

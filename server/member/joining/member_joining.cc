@@ -36,14 +36,15 @@ MemberJoining::MemberJoining(const Config* config, const Bootstrapped* data, con
   };
   const joining::Record record = data->join_file->record();
   keeper_ = std::make_unique<LayoutKeeper>(
-      LayoutKeeper::Options{
-          .profile = OwnProfile(config_, member->member_id),
-          .declared_size = declared_size,
-          .former_foundings = {record.former_foundings().begin(), record.former_foundings().end()},
-          .autopilot = {.stable = config_.stabilization_time, .remove_dead_after = config_.remove_dead_after},
-          .request_timeout = member->limits.request_timeout,
-          .has_caught_up = [member] { return member->HasCaughtUp(); },
-          .is_damaged = is_damaged},
+      LayoutKeeper::Options{.profile = OwnProfile(config_, member->member_id),
+                            .declared_size = declared_size,
+                            .former_foundings = {record.former_foundings().begin(), record.former_foundings().end()},
+                            .autopilot = {.stable = config_.stabilization_time,
+                                          .remove_dead_after = config_.remove_dead_after,
+                                          .has_served = !record.is_new()},
+                            .request_timeout = member->limits.request_timeout,
+                            .has_caught_up = [member] { return member->HasCaughtUp(); },
+                            .is_damaged = is_damaged},
       LayoutKeeper::Parts{member->node, member->state, member->proposer, network, member->changer, member->versions});
   AddMetrics();
   if (!config_.cluster_size_file.empty()) job_.Start(kSizeFilePoll);

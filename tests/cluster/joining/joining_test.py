@@ -119,6 +119,18 @@ class HealingTest(JoinCase):
         # An offline restore takes peer URLs with TLS too.
         must(KEELCTL, "snapshot", "restore", "backup", f"--initial-cluster=default={a.peer_url}", f"--initial-advertise-peer-urls={a.peer_url}")
 
+    def test_the_second_member_of_a_restored_cluster_serves_without_the_third(self):
+        source = self.started()
+        source.do("put", "kept", "1")
+        source.do("snapshot", "save", "backup")
+        a, b, _ = self.members(3)
+        own = f"--initial-cluster={a.settings['name']}={a.peer_url}", f"--initial-advertise-peer-urls={a.peer_url}"
+        source.do("snapshot", "restore", "backup", f"--name={a.settings['name']}", f"--data-dir={a.name}", *own)
+        self.launch(a)
+        self.launch(b)
+        self.assertEqual(b.do("get", "kept").split(), ["kept", "1"])
+        self.wait(lambda: re.search(r"warning +size ", b.ctl("doctor").text))
+
     def test_a_plain_static_cluster_adopts_join_and_changes_its_secret(self):
         members = self.members(3)
         finals = [dict(member.settings) for member in members]
