@@ -46,6 +46,12 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
                                  other.name()
                            : "start " + other.name() + " on its latest directory");
   }
+  const auto has_later_directory = [](const joining::Standing* member) {
+    return member->is_outdated() || member->successor_index() != 0;
+  };
+  for (const joining::Standing* const member : fellows.all()) {
+    if (has_later_directory(member)) std::erase(absent, member->name());
+  }
   if (!absent.empty())
     remedies.push_back(absl::StrCat("bring back ", absl::StrJoin(absent, ", "), " with the latest data"));
   // Copies of the members that hold more may answer under the same names.
@@ -67,7 +73,7 @@ std::vector<std::string> Remedies(const Fellows& fellows, const Survey& survey, 
     remedies.emplace_back("bring back any other members");
   for (const joining::Standing* const member : fellows.all()) {
     if (member->state() == joining::Standing::MISSING) remedies.push_back("mount the state of " + member->name());
-    if (member->is_outdated() || member->successor_index() != 0) {
+    if (has_later_directory(member)) {
       const joining::Standing::Member* const seat = FindListed(NewestLister(fellows), *member);
       const bool has_moved = seat != nullptr && !IsAt(*seat, *member);
       remedies.push_back(absl::StrCat("start ", member->name(), " on its latest directory",
@@ -356,8 +362,9 @@ std::optional<WayOut> WayOutOf(const joining::Standing& own, const Survey& surve
     if (!HasState(other) || other.is_outside() || !names.insert(other.name()).second) continue;
     if (other.has_yielded() || (other.member_id() == own.member_id() && !own.directory_of().empty())) continue;
     if (own.is_set_back() && !other.is_set_back()) return std::nullopt;  // The other one has the later data.
-    troubles.insert(absl::StrCat("; ", other.name(), " has the data of another cluster than ", own.name(),
-                                 ", so stop it unless that is the one to keep"));
+    const char* const data =
+        HasReplaced(own, other) ? " has data from before the recovery of " : " has the data of another cluster than ";
+    troubles.insert(absl::StrCat("; ", other.name(), data, own.name(), ", so stop it unless that is the one to keep"));
   }
   const joining::Standing& lister = NewestLister(fellows);
   const auto append_name = [](std::string* text, const joining::Standing::Member& each) { *text += each.name(); };
