@@ -116,6 +116,7 @@ class HealingTest(JoinCase):
         self.ready(a, b, c)
         self.assertEqual(c.do("get", "kept"), "kept\nyes\n")
         self.assertGreater(int(c.call("maintenance/status")["header"]["revision"]), 10**9)
+        self.wait(lambda: any("formed the cluster with size 3" in member.log() for member in members))
         # An offline restore takes peer URLs with TLS too.
         must(KEELCTL, "snapshot", "restore", "backup", f"--initial-cluster=default={a.peer_url}", f"--initial-advertise-peer-urls={a.peer_url}")
 

@@ -641,6 +641,26 @@ TEST_F(DecisionTest, ARecoveredMemberDoesNotStartBesideTheLeaderOfItsFormerClust
   EXPECT_EQ(Next(), kWait);
 }
 
+TEST_F(DecisionTest, TheAdviceAsksOnlyOnceForTheLatestDirectoryOfAReplacedMember) {
+  now_.own.set_name("n1");
+  now_.own.set_is_outdated(true);
+  joining::Standing& lister = Answers(2);
+  lister.set_applied_index(11);
+  for (joining::Standing::Member& listed : *lister.mutable_members()) listed.set_name(absl::StrCat("n", listed.id()));
+  lister.mutable_members(0)->set_id(6);
+  EXPECT_THAT(FindWayOut(now_.own, survey_, "").value_or(WayOut()).advice,
+              ::testing::StartsWith("bring back n3, n4, n5 with the latest data, and start n1 on its latest"));
+}
+
+TEST_F(DecisionTest, AGivenUpMemberIsNotCalledOneOfAnotherCluster) {
+  now_.own.set_name("n1");
+  now_.own.set_founding_id(9);
+  now_.own.add_former_foundings(8);
+  Answers(2).set_name("n2");
+  EXPECT_THAT(FindWayOut(now_.own, survey_, "").value_or(WayOut()).finding,
+              ::testing::HasSubstr("n2 has data from before the recovery of n1"));
+}
+
 TEST_F(DecisionTest, AnOlderVersionThatHidesItsLogIsNotPassedOver) {
   joining::Standing& older = Answers(2);
   older.set_name("n2");
