@@ -32,6 +32,15 @@ absl::Time BeginOfHistory(const archive::History& history) {
   return begin;
 }
 
+// Clients reconnect and write by themselves, so a key does not show that an empty start was meant. A day of use does.
+bool MayBeMistakenStart(const archive::History& history) {
+  const archive::FileList files = UsableFilesOf(history);
+  if (HighestRevisionOf(history) <= 1) return true;
+  const auto is_empty = [](const archive::ArchiveFile* file) { return file->header.first.position.revision <= 1; };
+  return std::ranges::any_of(files, is_empty) &&
+         LastMomentOf(history).time < BeginOfHistory(history) + archive::kContestedFor;
+}
+
 // A cluster that began while an older one still wrote is not its successor. It may be a rehearsal with the same flags.
 absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catalog& catalog) {
   const absl::Time begin = BeginOfHistory(last);
@@ -41,13 +50,6 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
           absl::StrCat("no file of the cluster ", archive::IdText(other.id),
                        " can be read, and it may have written last; see `keelctl archive "
                        "status`, and bring those files back, or move them away to give their writes up"));
-    }
-    if (HighestRevisionOf(last) <= 1 && HighestRevisionOf(other) > 1) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          "the cluster ", archive::IdText(last.id),
-          " has written last, but has never had a key, as after an empty start by mistake; "
-          "restore one member with `keelctl restore --history=",
-          archive::IdText(other.id), "` or another id from `keelctl archive status`, and let the others join it"));
     }
     // Clocks differ by a little. A cluster that has begun with all the other one's entries has lost none.
     const archive::Moment end = LastMomentOf(other);
@@ -63,7 +65,17 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
                      "; choose one with `keelctl archive status`, restore one member "
                      "with `keelctl restore --history`, and let the others join it"));
   }
-  return absl::OkStatus();
+  const archive::History* earlier = nullptr;
+  for (const archive::History& other : catalog.histories) {
+    if (&other == &last || HighestRevisionOf(other) <= 1) continue;
+    if (earlier == nullptr || HighestRevisionOf(other) > HighestRevisionOf(*earlier)) earlier = &other;
+  }
+  if (earlier == nullptr || !MayBeMistakenStart(last)) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the cluster ", archive::IdText(last.id), " has written last, but ",
+      HighestRevisionOf(last) <= 1 ? "has never had a key" : "has begun empty and has served for less than a day",
+      ", as after an empty start by mistake; restore one member with `keelctl restore --history=",
+      archive::IdText(earlier->id), "` or another id from `keelctl archive status`, and let the others join it"));
 }
 
 // The restored cluster would be a second one beside it, and would write into the same archive.

@@ -148,6 +148,23 @@ class ArchivesTest(OutageCase):
         restart(a, "--form-empty=false", "--restore-from=archive")
         self.says(a, "has never had a key")
 
+    def test_a_client_that_reconnects_does_not_make_an_empty_start_the_cluster_to_restore(self):
+        (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
+        self.archive(a)
+        a.stop()
+        lose(a)
+        restart(a, "--form-empty")
+        self.ready(a)
+        self.put(a, "session")
+        a.stop()
+        lose(a)
+        restart(a, "--form-empty=false", "--restore-from=archive")
+        self.says(a, "has begun empty")
+        branch = re.findall(r"--history=\w+", a.log())[-1]
+        (restored,) = self.static(1)
+        must(KEELCTL, "restore", "--from=archive", branch, *restore_flags(restored))
+        self.assertTrue(self.has(*self.launch(restored)))
+
     def test_a_flag_that_the_archived_cluster_has_dropped_counts_again(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", "--form-empty", size=1))
         self.archive(a, "early")
