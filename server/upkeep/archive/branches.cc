@@ -45,16 +45,16 @@ const ArchiveFile* FindContradiction(const ArchiveFile* file, const std::map<uin
              : nullptr;
 }
 
-// Returns the last ancestry that the writer of `end` has put into one of the `files`, or an empty one.
-joining::Ancestry AncestryBehind(const ArchiveFile* end, FileList files) {
+// Returns the last past that the writer of `end` has put into one of the `files`, or an empty one.
+joining::Past PastBehind(const ArchiveFile* end, FileList files) {
   std::erase_if(files, [end](const ArchiveFile* file) {
     return file->header.writer_process != end->header.writer_process || file->header.past.empty();
   });
   std::ranges::sort(files, std::greater(), [](const ArchiveFile* file) { return file->name.sequence; });
   for (const ArchiveFile* const file : files) {
-    const joining::Past past = PastIn(file->header);
+    joining::Past past = PastIn(file->header);
     // A process that was set back with its memory has had another ancestry before.
-    if (!RulesOutEndOf(past.ancestry(), end->header)) return past.ancestry();
+    if (!RulesOutEndOf(past.ancestry(), end->header)) return past;
   }
   return {};
 }
@@ -64,13 +64,13 @@ joining::Ancestry AncestryBehind(const ArchiveFile* end, FileList files) {
 // added too, if the directory has ended before that side's file.
 void AddContradictedFiles(const FileList& latest_first, FileSet* abandoned) {
   if (latest_first.empty()) return;
-  const joining::Ancestry ancestry = AncestryBehind(latest_first.front(), latest_first);
+  const joining::Past past = PastBehind(latest_first.front(), latest_first);
   std::map<uint64_t, const ArchiveFile*> kept;
   std::map<uint64_t, FileList> later;  // The kept files by directory, the latest first.
   for (const ArchiveFile* const file : latest_first) {
     FileList& further = later[file->name.directory_id];
     const ArchiveFile* rival = FindContradiction(file, kept);
-    if (rival == nullptr && RulesOutEndOf(ancestry, file->header)) rival = latest_first.front();
+    if (rival == nullptr && RulesOutEndOf(past.ancestry(), file->header)) rival = latest_first.front();
     if (rival != nullptr) {
       abandoned->insert(file);
       if (further.empty() || EndTime(further.front()) >= ServedTime(rival) || !GoesOnFrom(further.back(), file))
@@ -247,9 +247,12 @@ std::vector<LossNote> FindLosses(const Catalog& separated, bool only_rewound) {
     if (HasGoneOnRewound(kept, *branch, own)) {
       losses.push_back(LastLossOf(own));
       losses.back().process = branch->id;
-    } else if (!only_rewound && HasGoneOnUnasked(kept, own)) {
-      const joining::Ancestry ancestry = AncestryBehind(LastOf(kept), kept);
-      std::erase_if(own, [&ancestry](const ArchiveFile* file) { return HasWritesOf(ancestry, file->header); });
+    } else if (!only_rewound) {
+      // Members that know that they are older copies skip revisions too, but record no consent.
+      const KnownLog log(PastBehind(LastOf(kept), kept));
+      std::erase_if(own, [&log, is_unasked = HasGoneOnUnasked(kept, own)](const ArchiveFile* file) {
+        return !(is_unasked || log.Lacks(file->header)) || HasWritesOf(log.ancestry(), file->header);
+      });
       if (!own.empty()) losses.push_back(LastLossOf(own));
     }
   }

@@ -15,7 +15,7 @@ void SeparateBranches(Catalog* catalog, absl::Time now = absl::Now());
 
 // These take the `separated` branches of one history, and return a note for some abandoned ones, or none while the
 // history is contested. Both find those of a process that was set back with its memory. The first also finds those
-// without a skip of revisions, which a recovery would have made, unless they have no write of a client.
+// that no recovery has given up, unless they have no write of a client.
 std::vector<LossNote> FindUnaskedLosses(const Catalog& separated);
 std::vector<LossNote> FindRewoundLosses(const Catalog& separated);
 

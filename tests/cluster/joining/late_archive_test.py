@@ -626,6 +626,17 @@ class PartlyArchivingTest(ArchiveCase):
         branch = re.search(r"--history (\w+)` gives the writes of that time", run(*restore, then).text)[1]
         self.assertEqual(self.restored_keys(then, f"--history={branch}"), ["early", "first"])
 
+    def test_prune_notes_the_writes_that_known_copies_have_lost_although_they_skip_revisions(self):
+        members = self.launch(*self.static(3, *by_command()))
+        self.archive(members[0], "early")
+        copy(*members)
+        reached = self.archive(members[0], "kept", 5)
+        for member in members:
+            member.stop()
+        put_back(*members)
+        self.assertGreater(self.archive(self.launch(*members)[0], "new"), 10**6)
+        self.assertIn(f"lacks writes at revision {reached},", run(KEELCTL, "archive", "prune", "archive", "--retention=1h").text)
+
     def test_prune_notes_no_branch_on_which_no_client_has_written(self):
         (a,) = self.launch(*self.static(1, *by_command()))
         self.archive(a, "early")
