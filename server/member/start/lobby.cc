@@ -279,7 +279,9 @@ class Lobby {
     WarnOfPassedOverPath(situation.own.directory_id());
     const bool loses_entries = decision.accepts_loss && situation.own.log() != joining::Standing::SOUND;
     const bool goes_back = decision.unasked_rollback.has_value();
-    if (goes_back) gone_back_ = "the members have started on older copies of their data directories";
+    if (goes_back)
+      gone_back_ =
+          "the members have started on older copies of their data directories, or have returned from such copies";
     const Fellows fellows(situation.own, survey);
     if (const uint64_t archived = fellows.ArchivedBeyond(situation.own).index;
         decision.step == kRecover && archived != 0) {

@@ -269,8 +269,8 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
     if (reason.empty()) continue;
     findings.push_back(
         {Severity::kWarning, "gone back", reason,
-         "if you did not mean that, stop the clients, and start the members on their latest directories, or "
-         "restore the later writes from the archive (`keelctl restore --history`) or a state/damaged-* "
+         "if this is not the data that you want, stop the clients, and start the members on their latest "
+         "directories, or restore the later writes from the archive (`keelctl restore --history`) or a state/damaged-* "
          "(docs/outage.md); otherwise this finding ends an hour after the start"});
     break;
   }
