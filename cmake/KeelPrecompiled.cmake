@@ -30,7 +30,10 @@ function(keel_precompiled_header name)
     set_property(TARGET ${name} PROPERTY CXX_COMPILER_LAUNCHER "")
   elseif(KEEL_CCACHE)
     # The preprocessor would read the outdated precompiled header, and ccache would then overlook changed headers.
-    set_property(TARGET ${name} PROPERTY CXX_COMPILER_LAUNCHER env CCACHE_DEPEND=1 ${CMAKE_CXX_COMPILER_LAUNCHER})
+    # ccache adds the ignored option if that outdated file exists. A new checkout would then get another precompiled
+    # header than one that has rebuilt it, and could use none of its results.
+    set_property(TARGET ${name} PROPERTY CXX_COMPILER_LAUNCHER
+                 env CCACHE_DEPEND=1 CCACHE_IGNOREOPTIONS=-fpch-preprocess ${CMAKE_CXX_COMPILER_LAUNCHER})
   endif()
   add_dependencies(${name} keel_proto_generated)
 endfunction()
