@@ -637,6 +637,21 @@ class PartlyArchivingTest(ArchiveCase):
         self.assertGreater(self.archive(self.launch(*members)[0], "new"), 10**6)
         self.assertIn(f"lacks writes at revision {reached},", run(KEELCTL, "archive", "prune", "archive", "--retention=1h").text)
 
+    def test_restore_from_does_not_follow_an_accidental_rollback_without_consent(self):
+        (a,) = self.launch(*self.static(1, *by_command()))
+        self.archive(a, "early")
+        copy(a)
+        reached = self.archive(a, "kept", 5)
+        a.stop()
+        self.archive(*self.launch(*without_notes(a)), "new")
+        a.stop()
+        (restored,) = self.members(1, "--restore-from=archive", size=1)
+        restored.launch()
+        self.says(restored, f"lacks writes at revision {reached},")
+        self.assertNotEqual(run(*PRUNE).returncode, 0)
+        must(KEELCTL, "archive", "accept-loss", "archive")
+        self.assertTrue(self.has(restored, "new"))
+
     def test_prune_notes_no_branch_on_which_no_client_has_written(self):
         (a,) = self.launch(*self.static(1, *by_command()))
         self.archive(a, "early")
