@@ -36,12 +36,13 @@ absl::Time BeginOfHistory(const archive::History& history) {
 }
 
 // Clients reconnect and write by themselves, so a key does not show that an empty start was meant. A day of use does.
-bool MayBeMistakenStart(const archive::History& history) {
-  const archive::FileList files = UsableFilesOf(history);
+bool MayBeMistakenStart(const archive::History& history, const archive::History& other) {
+  if (&other == &history || HighestRevisionOf(other) <= 1) return false;
   if (HighestRevisionOf(history) <= 1) return true;
+  const absl::Time begin = BeginOfHistory(history);
   const auto is_empty = [](const archive::ArchiveFile* file) { return file->header.first.position.revision <= 1; };
-  return std::ranges::any_of(files, is_empty) &&
-         LastMomentOf(history).time < BeginOfHistory(history) + archive::kContestedFor;
+  return BeginOfHistory(other) < begin && std::ranges::any_of(UsableFilesOf(history), is_empty) &&
+         LastMomentOf(history).time < begin + archive::kContestedFor;
 }
 
 // A cluster that began while an older one still wrote is not its successor. It may be a rehearsal with the same flags.
@@ -70,10 +71,10 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
   }
   const archive::History* earlier = nullptr;
   for (const archive::History& other : catalog.histories) {
-    if (&other == &last || HighestRevisionOf(other) <= 1) continue;
+    if (!MayBeMistakenStart(last, other)) continue;
     if (earlier == nullptr || HighestRevisionOf(other) > HighestRevisionOf(*earlier)) earlier = &other;
   }
-  if (earlier == nullptr || !MayBeMistakenStart(last)) return absl::OkStatus();
+  if (earlier == nullptr) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "the cluster ", archive::IdText(last.id), " has written last, but ",
       HighestRevisionOf(last) <= 1 ? "has never had a key" : "has begun empty and has served for less than a day",

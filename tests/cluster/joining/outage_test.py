@@ -619,6 +619,8 @@ class ConsentTest(OutageCase):
         self.launch(a)[0].stop()
         a.set("--archive-dir=archive")
         archive("kept")
+        self.launch(a)
+        self.wait(accept_any_loss)
         lose(a)
         self.launch(a)
         self.assertTrue(self.has(a))
