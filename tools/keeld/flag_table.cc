@@ -9,6 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "base/duration.h"
 #include "base/status_macros.h"
@@ -1023,6 +1024,10 @@ std::vector<Flag> WithFlagsOfLayers() {
 std::span<const Flag> FlagTable() {
   static const auto& flags = *new std::vector<Flag>(WithFlagsOfLayers());
   return flags;
+}
+
+std::string EnvironmentName(std::string_view flag) {
+  return absl::StrCat(kEnvironmentPrefix, absl::AsciiStrToUpper(absl::StrReplaceAll(ToAbsl(flag), {{"-", "_"}})));
 }
 
 const Flag* FindFlag(std::string_view name) {

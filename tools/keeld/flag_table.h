@@ -4,9 +4,11 @@
 
 #include <functional>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "absl/strings/string_view.h"
 #include "server/member/config.h"
 
 namespace keel::keeld {
@@ -31,5 +33,9 @@ struct Flag {
 std::span<const Flag> FlagTable();
 // nullptr: unknown. The 3.5 spelling experimental-<name> finds <name>.
 const Flag* FindFlag(std::string_view name);
+
+inline constexpr absl::string_view kEnvironmentPrefix = "ETCD_";
+// Returns the variable that stands for a flag.
+std::string EnvironmentName(std::string_view flag);
 
 }  // namespace keel::keeld

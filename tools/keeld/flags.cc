@@ -11,7 +11,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
 #include "base/did_you_mean.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
@@ -24,12 +23,6 @@
 
 namespace keel::keeld {
 namespace {
-
-constexpr absl::string_view kEnvironmentPrefix = "ETCD_";
-
-std::string EnvironmentName(std::string_view flag) {
-  return absl::StrCat(kEnvironmentPrefix, absl::AsciiStrToUpper(absl::StrReplaceAll(ToAbsl(flag), {{"-", "_"}})));
-}
 
 struct Given {
   const Flag* flag = nullptr;
@@ -177,6 +170,8 @@ bool IsSuggestionOfMemberAdd(const Flag& flag, const Environment& environment) {
 
 absl::Status ApplyEnvironment(const Environment& environment, const std::vector<Given>& given, CommandLine* line) {
   std::set<std::string> known = {"ETCD_UNSUPPORTED_ARCH", "ETCD_CLIENT_DEBUG", "ETCD_VERIFY"};
+  std::set<std::string> applied;
+  for (const Given& each : given) applied.emplace(each.flag->name);
   for (const Flag& flag : FlagTable()) {
     // Both spellings of a flag that once was experimental.
     for (const std::string& spelling : {std::string(flag.name), absl::StrCat("experimental-", ToAbsl(flag.name))}) {
@@ -200,6 +195,7 @@ absl::Status ApplyEnvironment(const Environment& environment, const std::vector<
       }
       KEEL_RETURN_IF_ERROR(
           Apply({&flag, spelling, found->second}, variable, absl::StatusCode::kFailedPrecondition, line));
+      applied.emplace(flag.name);
     }
   }
   for (const auto& [name, value] : environment) {
@@ -208,16 +204,13 @@ absl::Status ApplyEnvironment(const Environment& environment, const std::vector<
     if (line->action != CommandLine::Action::kCheck || !IsSettingLike(name) || known.contains(name)) continue;
     // A script may pass a variable of its own on as a flag.
     const std::string meant = RiskySettingNear(name);
-    if (!meant.empty() && !environment.contains(EnvironmentName(meant)) &&
-        std::ranges::none_of(given, [&meant](const Given& each) { return each.flag->name == meant; }))
+    if (!meant.empty() && !applied.contains(meant) && !environment.contains(EnvironmentName(meant)))
       return absl::FailedPreconditionError(
           absl::StrCat("a start would ignore ", name, "; write ", EnvironmentName(meant)));
   }
   const std::vector<std::string> variables = SettingLikeVariables(environment);
-  if (std::ranges::count(variables, EnvironmentName("archive-retention")) == 0 &&
-      std::ranges::none_of(given, [](const Given& each) { return each.flag->name == "archive-retention"; }))
-    HoldRetention(FindMeantAs("archive-retention", variables), line);
-  return RefuseIgnoredRestore(variables, line->config);
+  if (!applied.contains("archive-retention")) HoldRetention(FindMeantAs("archive-retention", variables), line);
+  return RefuseMisledStart(variables, /*overruled=*/{}, applied, line->config);
 }
 
 // The configuration file that flag or environment names; empty: none.
@@ -274,6 +267,7 @@ absl::Status ApplyFile(const std::string& path, std::vector<std::string> ignored
   for (const auto& [name, value] : file->settings) {
     if (name == "archive-retention") retentions.insert(value);
   }
+  KEEL_RETURN_IF_ERROR(RefuseMisledStart(file->unknown_keys, ignored, seen, line->config));
   ignored.insert(ignored.end(), file->unknown_keys.begin(), file->unknown_keys.end());
   std::string retention = FindMeantAs("archive-retention", ignored);
   for (const std::string& key : file->unknown_keys) {
@@ -281,7 +275,6 @@ absl::Status ApplyFile(const std::string& path, std::vector<std::string> ignored
     if (spelled.starts_with("archiv") || (spelled.contains("reten") && !spelled.contains("compact"))) retention = key;
   }
   if (retentions.size() != 1) HoldRetention(retentions.empty() ? retention : "one of two values", line);
-  KEEL_RETURN_IF_ERROR(RefuseIgnoredRestore(ignored, line->config));
   if (line->action == CommandLine::Action::kRun) {
     line->warnings.push_back(absl::StrCat("read ", path, "; other flags and environment variables are ignored"));
   }

@@ -7,10 +7,22 @@
 #include "absl/strings/strip.h"
 #include "base/did_you_mean.h"
 #include "storage/data_dir.h"
+#include "tools/keeld/flag_table.h"
 #include "tools/keeld/setting_text.h"
 
 namespace keel::keeld {
 namespace {
+
+// A setting without which an empty member may found a cluster beside the data of its own.
+struct Guide {
+  const char* name;
+  const char* stem = nullptr;  // Any unknown key of a file that begins with this may be meant as it.
+  bool is_etcds = false;       // Units for etcd have it beside a file, and rely on its being ignored.
+};
+constexpr Guide kGuides[] = {
+    {.name = "data-dir", .is_etcds = true},        {.name = "restore-from", .stem = "restor"},
+    {.name = "archive-dir", .stem = "archiv"},     {.name = "join"},
+    {.name = "initial-cluster", .is_etcds = true}, {.name = "initial-cluster-state", .is_etcds = true}};
 
 // Returns the length of the prefix that settings have in the environment, or zero.
 size_t PrefixSize(const std::string& variable) {
@@ -28,11 +40,14 @@ std::string SpelledAsFlag(const std::string& key) {
 }
 
 std::string RiskySettingNear(const std::string& key) {
-  const std::string spelled = SpelledAsFlag(key);
+  const std::string spelled = SpelledAsFlag(key.substr(key.rfind('.') + 1));  // A key may be in the wrong block.
   for (const char* const name :
        {"data-dir", "wal-dir", "archive-dir", "archive-command", "archive-retention", "archive-recipient",
-        "encryption-key-file", "initial-cluster", "initial-cluster-state", "restore-from"}) {
-    if (TypingErrors(spelled, name) <= 2 || spelled == absl::StrCat(name, "ectory") || spelled + "-file" == name)
+        "encryption-key-file", "initial-cluster", "initial-cluster-state", "join", "restore-from"}) {
+    // Two changes turn a short name into one of another meaning, such as "ssl-dir".
+    const size_t errors_max = std::string_view(name).size() < 8 ? 1 : 2;
+    if (TypingErrors(spelled, name) <= errors_max || spelled == absl::StrCat(name, "ectory") ||
+        spelled + "-file" == name)
       return name;
   }
   return "";
@@ -73,14 +88,26 @@ void HoldRetention(const std::string& ignored, CommandLine* line) {
       " may be meant as its retention, and is ignored; set archive-retention once, in the file if there is one"));
 }
 
-absl::Status RefuseIgnoredRestore(const std::vector<std::string>& ignored, server::Config config) {
-  const std::string meant = FindMeantAs("restore-from", ignored);
+absl::Status RefuseMisledStart(const std::vector<std::string>& unknown, const std::vector<std::string>& overruled,
+                               const std::set<std::string>& given, server::Config config) {
   config.SetDefaultDataDir();
-  if (meant.empty() || !config.restore_from.empty() || storage::DataDir::HasIdentity(config.data_dir).value_or(true))
-    return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrCat("the data directory is empty, and ", meant, " would be ignored; remove it, or write ",
-                   config.settings_file.empty() ? "ETCD_RESTORE_FROM" : "restore-from into " + config.settings_file));
+  for (const Guide& guide : kGuides) {
+    if (given.contains(guide.name)) continue;
+    std::string meant = FindMeantAs(guide.name, unknown);
+    if (meant.empty() && !guide.is_etcds) meant = FindMeantAs(guide.name, overruled);
+    // Only keeld reads its file, but scripts have variables of their own.
+    for (const std::string& key : unknown) {
+      if (!config.settings_file.empty() && guide.stem != nullptr && SpelledAsFlag(key).starts_with(guide.stem) &&
+          RiskySettingNear(key).empty())
+        meant = key;
+    }
+    if (meant.empty() || storage::DataDir::HasIdentity(config.data_dir).value_or(true)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the data directory ", config.data_dir, " is empty, and ", meant, " would be ignored; remove it, or write ",
+        config.settings_file.empty() ? EnvironmentName(guide.name)
+                                     : absl::StrCat(guide.name, " into ", config.settings_file)));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace keel::keeld

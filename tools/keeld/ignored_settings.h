@@ -3,6 +3,7 @@
 // A start goes on past a key or a variable that it does not know, as etcd does. These rules keep that from costing data
 // if the operator has meant one of the settings that protect it.
 
+#include <set>
 #include <string>
 #include <vector>
 #include "absl/status/status.h"
@@ -32,7 +33,10 @@ absl::Status RefuseMistypedDrillVariable(const Environment& environment, const s
 // Makes the archive keep all its files, unless `ignored` is empty.
 void HoldRetention(const std::string& ignored, CommandLine* line);
 
-// Fails if the member would begin empty although one of `ignored` was to restore its data.
-absl::Status RefuseIgnoredRestore(const std::vector<std::string>& ignored, server::Config config);
+// Fails if the member is empty, and would ignore a setting that says where its data or its cluster is. `unknown` has
+// keys or variables that are no settings, and `overruled` the flags and variables beside a settings file. `given` has
+// the settings that take effect.
+absl::Status RefuseMisledStart(const std::vector<std::string>& unknown, const std::vector<std::string>& overruled,
+                               const std::set<std::string>& given, server::Config config);
 
 }  // namespace keel::keeld

@@ -152,7 +152,7 @@ TEST(ConfigFileTest, ARetentionThatIsIgnoredRemovesNothing) {
   std::remove(path.c_str());
 }
 
-TEST(ConfigFileTest, ARestoreThatWouldBeIgnoredBeginsNoEmptyMember) {
+TEST(ConfigFileTest, AnEmptyMemberDoesNotStartPastAnIgnoredSettingThatLeadsToItsData) {
   const std::string dir = absl::StrCat(::testing::TempDir(), "keel-restore-", getpid());
   const std::string path = dir + "/settings.yaml";
   std::filesystem::create_directory(dir);
@@ -166,8 +166,24 @@ TEST(ConfigFileTest, ARestoreThatWouldBeIgnoredBeginsNoEmptyMember) {
   EXPECT_THAT(error("restore_from: b", {}), HasSubstr("restore_from would be ignored"));
   EXPECT_THAT(error("", {}, {{"ETCD_RESTORE_FORM", "b"}}), HasSubstr("write ETCD_RESTORE_FROM"));
   EXPECT_EQ(error("restore-from: b", {"--restore-from=b"}), "");
+  for (const auto& [text, meant] : {std::pair("archive_dir: a", "archive-dir"),
+                                    {"archive: {dir: a}", "archive-dir"},
+                                    {"peer-transport-security: {archive-dir: a}", "archive-dir"},
+                                    {"restore: b", "restore-from"},
+                                    {"joins: h", "join"},
+                                    {"initial_cluster: n=http://h:1", "initial-cluster"},
+                                    {"initial-cluster-stat: existing", "initial-cluster-state"}})
+    EXPECT_THAT(error(text, {}), HasSubstr(absl::StrCat("write ", meant, " into"))) << text;
+  EXPECT_THAT(error("name: n", {"--archive-dir=a"}), HasSubstr("--archive-dir would be ignored"));
+  EXPECT_THAT(error("", {}, {{"KEEL_JOIN", "h"}}), HasSubstr("write ETCD_JOIN"));
+  EXPECT_THAT(std::string(ParseCommandLine({}, {{"ETCD_DATADIR", dir}}).status().message()),
+              HasSubstr("write ETCD_DATA_DIR"));
+  EXPECT_EQ(error("", {"--archive-dir=a"}, {{"KEEL_ARCHIVE_DIR", "a"}, {"KEEL_DATA_DIR", dir}}), "");
+  EXPECT_EQ(error("", {"--check"}, {{"ETCD_SSL_DIR", "s"}, {"KEEL_JOBS", "2"}, {"KEEL_ARCHIVES", "a"}}), "");
+  EXPECT_EQ(error("name: n", {}, {{"ETCD_INITIAL_CLUSTER", "n=http://h:1"}}), "");
   std::ofstream(dir + "/MEMBER") << "anything";
   EXPECT_EQ(error("name: n", {"--restore-from=b"}), "");
+  EXPECT_EQ(error("archive_dir: a", {}), "");
   std::filesystem::remove_all(dir);
 }
 
@@ -181,14 +197,14 @@ TEST(ConfigFileTest, AMistypedDrillVariableStartsNoMember) {
 
 TEST(ConfigFileTest, AMistypedKeyIsWarnedOfByName) {
   const std::string path = absl::StrCat(::testing::TempDir(), "keel-mistyped-", getpid(), ".yaml");
-  std::ofstream(path) << "name: n1\ndata_dir: /var/lib/keel\nsocket-options: {reuse_port: true}\nempty:\n";
+  std::ofstream(path) << "name: n1\nwal_dir: /var/lib/keel\nsocket-options: {reuse_port: true}\nempty:\n";
   const auto line = ParseCommandLine({"--config-file", path}, {});
   EXPECT_THAT(std::string(ParseCommandLine({"--config-file", path, "--check"}, {}).status().message()),
-              HasSubstr("would ignore data_dir; write data-dir"));
+              HasSubstr("would ignore wal_dir; write wal-dir"));
   std::remove(path.c_str());
   ASSERT_TRUE(line.ok()) << line.status();
   EXPECT_EQ(line->config.name, "n1");
-  EXPECT_THAT(line->warnings, ElementsAre(absl::StrCat("unrecognized key in ", path, ": data_dir"),
+  EXPECT_THAT(line->warnings, ElementsAre(absl::StrCat("unrecognized key in ", path, ": wal_dir"),
                                           absl::StrCat("unrecognized key in ", path, ": socket-options.reuse_port"),
                                           HasSubstr("other flags and environment variables are ignored")));
 }
