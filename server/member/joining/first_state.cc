@@ -11,11 +11,9 @@
 #include "server/member/restore/archive_restore.h"
 #include "server/member/start/archive_reach.h"
 #include "server/member/start/volume_note.h"
-#include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/catalog.h"
 #include "server/upkeep/archive/contest.h"
 #include "server/upkeep/archive/file_facts.h"
-#include "server/upkeep/archive/loss_notes.h"
 #include "storage/data_dir.h"
 
 namespace keel::server {
@@ -82,22 +80,6 @@ absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catal
       archive::IdText(earlier->id), "` or another id from `keelctl archive status`, and let the others join it"));
 }
 
-// Only the operator can say whether the restored cluster shall lack what this one has lost by accident.
-absl::Status CheckHasNoOpenLoss(const archive::History& last, std::vector<archive::LossNote> notes) {
-  archive::Catalog separated{.histories = {last}};
-  archive::SeparateBranches(&separated);
-  if (separated.histories.back().is_contested()) return absl::OkStatus();  // The restore itself refuses that.
-  for (const archive::LossNote& loss : archive::FindUnaskedLosses(separated)) notes.push_back(loss);
-  for (const archive::LossNote& loss : archive::OpenLosses(notes)) {
-    if (loss.cluster_id != last.cluster_id) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat(archive::LossText(loss),
-                     ", and nobody has accepted that; choose a branch with `keelctl archive status`, restore one "
-                     "member with `keelctl restore --history`, and let the others join it"));
-  }
-  return absl::OkStatus();
-}
-
 // The restored cluster would be a second one beside it, and would write into the same archive.
 absl::Status CheckHasStopped(const archive::History& last, const Config& config) {
   const archive::FileList files = UsableFilesOf(last);
@@ -116,7 +98,7 @@ absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options, const Conf
   if (!is_bucket && !std::filesystem::is_directory(options.file, error)) return RestoreSnapshot(options);
   KEEL_ASSIGN_OR_RETURN(const archive::Catalog catalog, ListArchive(options.file, archive::Checked::kHeader));
   if (is_bucket && catalog.histories.empty()) return RestoreSnapshot(options);  // The URL may name a backup.
-  ArchiveRestoreOptions newest{.archive_dir = options.file, .member = options};
+  ArchiveRestoreOptions newest{.archive_dir = options.file, .selection = {.needs_consent = true}, .member = options};
   if (!catalog.histories.empty()) newest.selection.history = absl::StrCat(absl::Hex(LastInUse(catalog).id));
   if (catalog.histories.size() > 1) {
     KEEL_RETURN_IF_ERROR(CheckIsSuccessor(LastInUse(catalog), catalog));
@@ -124,10 +106,7 @@ absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options, const Conf
         "the archive holds several clusters, which `keelctl archive status` lists; taking the one that wrote last",
         {{"history", newest.selection.history}});
   }
-  if (!catalog.histories.empty()) {
-    KEEL_RETURN_IF_ERROR(CheckHasStopped(LastInUse(catalog), config));
-    KEEL_RETURN_IF_ERROR(CheckHasNoOpenLoss(LastInUse(catalog), catalog.losses));
-  }
+  if (!catalog.histories.empty()) KEEL_RETURN_IF_ERROR(CheckHasStopped(LastInUse(catalog), config));
   KEEL_ASSIGN_OR_RETURN(const RestoredFromArchive restored, RestoreFromArchive(newest));
   if (!restored.warning.empty()) KEEL_LOG_WARN(restored.warning, {{"restore-from", options.file}});
   return restored.member;

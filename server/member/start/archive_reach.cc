@@ -44,7 +44,7 @@ bool IsIdleRecoveryBehind(const archive::History& own, const archive::History& l
     return rollback.revision() == end && rollback.kept_revision() < HighestRevisionOf(own) &&
            HighestRevisionOf(own) < end;
   };
-  return own.is_abandoned && own.id == later.abandoned_id &&
+  return own.is_abandoned && own.id == later.abandoned_id() &&
          std::ranges::any_of(UsableFilesOf(later), [&](const archive::ArchiveFile* file) {
            return std::ranges::any_of(archive::PastIn(file->header).consents(), is_idle_and_behind);
          });

@@ -6,6 +6,7 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -172,19 +173,6 @@ std::vector<History> TakeAbandonedBranches(History* history) {
   return branches;
 }
 
-// Sets the history's `abandoned_id` to the last branch that contests it, or else to the last branch. Sets its
-// `contested_id` if any branch contests it.
-void NoteBranches(const std::vector<History>& branches, absl::Time now, History* history) {
-  for (const History& branch : branches) {
-    if (branch.is_caught_up_with) continue;
-    const bool is_ahead = EndTime(std::ranges::max(UsableFilesOf(*history), {}, EndTime)) > now + kClockSkewMax;
-    const bool is_contested = is_ahead || IsContested(*history, branch);
-    if (is_contested) history->contested_id = BranchIdOf(*std::ranges::max(UsableFilesOf(*history), {}, EndIndex));
-    if (is_contested) history->rival_ids.push_back(branch.id);
-    if (is_contested || !history->is_contested()) history->abandoned_id = branch.id;
-  }
-}
-
 // A recovery removes the other members, and any accepted loss skips revisions.
 bool MayLeaveBehind(const FileHeader& piece, const FileHeader& other) {
   const Position& first = piece.first.position;
@@ -220,8 +208,7 @@ bool HasGoneOnRewound(const FileList& kept, const History& branch, const FileLis
   for (const ArchiveFile* const file : left) lost[key(file)] = file;
   std::set<std::pair<uint64_t, uint64_t>> used;
   std::ranges::transform(kept, std::inserter(used, used.end()), key);
-  std::set<uint64_t> shared;
-  for (const ArchiveFile& file : branch.files) shared.insert(BranchIdOf(file));
+  const std::set<uint64_t> shared = IdsOf(UsableFilesOf(branch));
   return std::ranges::any_of(kept, [&](const ArchiveFile* file) {
     const auto [process, sequence] = key(file);
     const auto next = lost.lower_bound({process, sequence});
@@ -235,33 +222,54 @@ bool HasGoneOnRewound(const FileList& kept, const History& branch, const FileLis
   });
 }
 
-std::vector<LossNote> FindLosses(const Catalog& separated, bool only_rewound) {
-  if (separated.histories.back().is_contested()) return {};
-  const FileList kept = UsableFilesOf(separated.histories.back());
-  std::set<uint64_t> listed;
-  std::vector<LossNote> losses;
-  for (auto branch = separated.histories.rbegin(); branch != separated.histories.rend(); ++branch) {
-    FileList own = UsableFilesOf(*branch);
+// `own` has the files that only this branch has, and `log` is that of the `kept` side.
+std::optional<LossNote> FindUnaskedLoss(const FileList& kept, const KnownLog& log, FileList own) {
+  // Members that know that they are older copies skip revisions too, but record no consent.
+  std::erase_if(own, [&log, is_unasked = HasGoneOnUnasked(kept, own)](const ArchiveFile* file) {
+    return !(is_unasked || log.Lacks(file->header)) || HasWritesOf(log.ancestry(), file->header);
+  });
+  return own.empty() ? std::nullopt : std::optional(LastLossOf(own));
+}
+
+// Fills in the history's `branches` and `contested_id`.
+void NoteBranches(const std::vector<History>& abandoned, absl::Time now, History* history) {
+  const FileList kept = UsableFilesOf(*history);
+  const KnownLog log(PastBehind(LastOf(kept), kept));
+  const bool is_ahead = EndTime(LastOf(kept)) > now + kClockSkewMax;
+  std::set<uint64_t> listed = IdsOf(kept);
+  for (const History& side : abandoned | std::views::reverse) {
+    FileList own = UsableFilesOf(side);
     std::erase_if(own, [&listed](const ArchiveFile* file) { return !listed.insert(BranchIdOf(*file)).second; });
-    if (!branch->is_abandoned || own.empty()) continue;
-    if (HasGoneOnRewound(kept, *branch, own)) {
-      losses.push_back(LastLossOf(own));
-      losses.back().process = branch->id;
-    } else if (!only_rewound) {
-      // Members that know that they are older copies skip revisions too, but record no consent.
-      const KnownLog log(PastBehind(LastOf(kept), kept));
-      std::erase_if(own, [&log, is_unasked = HasGoneOnUnasked(kept, own)](const ArchiveFile* file) {
-        return !(is_unasked || log.Lacks(file->header)) || HasWritesOf(log.ancestry(), file->header);
-      });
-      if (!own.empty()) losses.push_back(LastLossOf(own));
+    if (side.is_caught_up_with) continue;
+    Branch& branch = *history->branches.insert(history->branches.begin(),
+                                               {.id = side.id, .is_rival = is_ahead || IsContested(*history, side)});
+    if (own.empty()) continue;
+    for (const ArchiveFile* const file : own) {
+      branch.from = std::min(branch.from, file->header.earliest);
+      branch.until = std::max(branch.until, file->header.latest);
     }
+    branch.is_rewound = HasGoneOnRewound(kept, side, own);
+    branch.loss = branch.is_rewound ? LastLossOf(own) : FindUnaskedLoss(kept, log, own);
+    if (branch.is_rewound) branch.loss->process = side.id;
   }
-  return losses;
+  if (std::ranges::none_of(history->branches, &Branch::is_rival)) return;
+  history->contested_id = IdOfKeptBranch(*history);
+  for (Branch& branch : history->branches) branch.loss.reset();
 }
 
 }  // namespace
 
 uint64_t BranchIdOf(const ArchiveFile& file) { return file.name.directory_id ^ file.name.checksum; }
+
+uint64_t IdOfKeptBranch(const History& history) {
+  return BranchIdOf(*std::ranges::max(UsableFilesOf(history), {}, EndIndex));
+}
+
+std::set<uint64_t> IdsOf(const FileList& files) {
+  std::set<uint64_t> ids;
+  for (const ArchiveFile* const file : files) ids.insert(BranchIdOf(*file));
+  return ids;
+}
 
 void DropFilesAtForks(History* history) {
   const FileList pieces = UsableFiles(*history, FileKind::kPiece);
@@ -283,18 +291,11 @@ void DropFilesAtForks(History* history) {
   });
 }
 
-std::vector<LossNote> FindUnaskedLosses(const Catalog& separated) {
-  return FindLosses(separated, /*only_rewound=*/false);
-}
-
-std::vector<LossNote> FindRewoundLosses(const Catalog& separated) {
-  return FindLosses(separated, /*only_rewound=*/true);
-}
-
 void SeparateBranches(Catalog* catalog, absl::Time now) {
   std::vector<History>& histories = catalog->histories;
   for (auto at = std::ssize(histories) - 1; at >= 0; --at) {
     std::vector<History> branches = TakeAbandonedBranches(&histories[at]);
+    if (branches.empty()) continue;
     for (History& branch : branches) branch.is_caught_up_with = HasCaughtUpWith(histories[at], branch);
     NoteBranches(branches, now, &histories[at]);
     histories.insert(histories.begin() + at, branches.begin(), branches.end());

@@ -1,7 +1,8 @@
 #pragma once
 
+#include <set>
 #include "absl/time/clock.h"
-#include "server/upkeep/archive/catalog.h"
+#include "server/upkeep/archive/file_facts.h"
 
 namespace keel::server::archive {
 
@@ -13,14 +14,13 @@ namespace keel::server::archive {
 // A branch that ends after the time `now` has had a wrong clock, so it contests the others instead of outranking them.
 void SeparateBranches(Catalog* catalog, absl::Time now = absl::Now());
 
-// These take the `separated` branches of one history, and return a note for some abandoned ones, or none while the
-// history is contested. Both find those of a process that was set back with its memory. The first also finds those
-// that no recovery has given up, unless they have no write of a client.
-std::vector<LossNote> FindUnaskedLosses(const Catalog& separated);
-std::vector<LossNote> FindRewoundLosses(const Catalog& separated);
-
 // Returns an id for the branch that has this file. It keeps its meaning when another branch becomes the kept one.
 uint64_t BranchIdOf(const ArchiveFile& file);
+std::set<uint64_t> IdsOf(const FileList& files);
+
+// Returns the id of this very branch of a separated history. The history's own id follows the one that serves last.
+// REQUIRES: it has a usable file.
+uint64_t IdOfKeptBranch(const History& history);
 
 // A fork lies somewhere within the piece in which a member has gone on. Other members' files that end within that piece
 // may be of either branch, and their headers cannot show which. This takes them out, since that piece has their range.

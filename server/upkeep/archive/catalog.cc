@@ -128,6 +128,11 @@ absl::Status CheckMayRead(const Location& dir, const std::vector<ArchiveFile*>& 
 
 }  // namespace
 
+uint64_t History::abandoned_id() const {
+  const auto last = std::ranges::find_last(branches, is_contested(), &Branch::is_rival);
+  return last.empty() ? 0 : last.front().id;
+}
+
 bool History::is_cold() const { return std::ranges::all_of(files, &ArchiveFile::is_cold); }
 
 absl::Status CheckFile(const Location& dir, Checked depth, ArchiveFile* file) {

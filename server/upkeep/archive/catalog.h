@@ -37,6 +37,18 @@ struct ArchiveFile {
   bool is_base() const { return name.kind == FileKind::kBase; }
 };
 
+// What a history has left behind when it went on from an earlier state (branches.h).
+struct Branch {
+  uint64_t id = 0;
+  // The files that neither the history nor a later branch has cover these times.
+  absl::Time from = absl::InfiniteFuture();
+  absl::Time until = absl::InfinitePast();
+  bool is_rival = false;    // It contests the history (contest.h).
+  bool is_rewound = false;  // Its writer was set back with its memory, and has gone on.
+  // This is set if it is rewound, or has a client's write that no recovery has given up. A contested history has none.
+  std::optional<LossNote> loss = std::nullopt;
+};
+
 // The files that one cluster has written since its founding or restore. Two members share a history if a file of one
 // names the other's data directory. Cluster ids are not enough, because a restored cluster may reuse its id.
 struct History {
@@ -45,11 +57,12 @@ struct History {
   std::vector<ArchiveFile> files;        // Sorted by last index, then by sequence. Never empty.
   bool is_abandoned = false;             // See branches.h. The id of such a history is no directory's.
   bool is_caught_up_with = false;        // It is abandoned, but the cluster has its entries (contest.h).
-  uint64_t abandoned_id = 0;             // The id of the last history that this one has left behind, or zero.
   uint64_t contested_id = 0;             // The --history that selects this side of a contest (contest.h), or zero.
-  std::vector<uint64_t> rival_ids = {};  // The ids of the branches that contest this history.
+  std::vector<Branch> branches = {};     // The oldest is first. Those that it has caught up with are left out.
 
   bool is_contested() const { return contested_id != 0; }
+  // Returns the id of the last branch that contests this history, or else of the last branch, or zero.
+  uint64_t abandoned_id() const;
   // Returns whether all files are in cold storage. Such a history counts as older than the others.
   bool is_cold() const;
 };

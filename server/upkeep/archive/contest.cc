@@ -11,12 +11,6 @@
 namespace keel::server::archive {
 namespace {
 
-std::set<uint64_t> IdsOf(const FileList& files) {
-  std::set<uint64_t> ids;
-  for (const ArchiveFile* const file : files) ids.insert(BranchIdOf(*file));
-  return ids;
-}
-
 FileList FilesOfSameMembers(FileList files, const FileList& samples) {
   std::set<uint64_t> directories;
   for (const ArchiveFile* const file : samples) directories.insert(file->name.directory_id);

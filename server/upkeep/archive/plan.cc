@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <set>
 
 #include "absl/strings/numbers.h"
@@ -38,11 +39,52 @@ const History* FindBranch(uint64_t id, const Catalog& catalog) {
 
 absl::Status ContestError(const History& history) {
   std::string rivals;
-  for (const uint64_t id : history.rival_ids) absl::StrAppend(&rivals, " or `--history ", IdText(id), "`");
+  for (const Branch& branch : history.branches) {
+    if (branch.is_rival) absl::StrAppend(&rivals, " or `--history ", IdText(branch.id), "`");
+  }
   return absl::FailedPreconditionError(absl::StrCat(
       "two sides of the cluster have written into the archive, and the files do not prove which one to keep; "
       "compare them with `keelctl archive status`, and choose with `keelctl restore --history ",
       IdText(history.contested_id), "`", rivals));
+}
+
+// Only the operator can say whether a restored cluster shall lack what this one has lost by accident.
+absl::Status CheckHasNoOpenLoss(const History& history, const Catalog& catalog) {
+  const auto refusal = [&history](const LossNote& loss, const std::string& flag) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(LossText(loss), ", and nobody has accepted that; `keelctl restore ", flag,
+                     "` gives the branch with those writes, and `keelctl restore --history ",
+                     IdText(IdOfKeptBranch(history)), "` the one that has served last"));
+  };
+  // A restored cluster can have the id of an earlier one, which may be the very one that a note is about.
+  if (&history == &LastInUse(catalog) && !UsableFilesOf(history).empty()) {
+    for (const LossNote& note : OpenLosses(catalog.losses) | std::views::reverse) {
+      if (note.cluster_id == history.cluster_id) return refusal(note, "--archived-by " + TimeText(note.archived_by));
+    }
+  }
+  for (const Branch& branch : history.branches | std::views::reverse) {
+    if (branch.loss.has_value() && !IsAccepted(catalog.losses, *branch.loss))
+      return refusal(*branch.loss, "--history " + IdText(branch.id));
+  }
+  return absl::OkStatus();
+}
+
+std::string BranchesText(const History& history, const Target& target) {
+  const auto restore = [](uint64_t id) {
+    return absl::StrCat("; `keelctl restore --history ", IdText(id), "` gives ");
+  };
+  if (history.is_contested())
+    return absl::StrCat("another side has written too", restore(history.abandoned_id()), "the writes of that side");
+  const auto* const to = std::get_if<ToTime>(&target);
+  // A later branch from the same copy also begins at the fork, but has not served until the earlier one had ended.
+  const auto served = std::ranges::find_if(history.branches, [to](const Branch& each) {
+    return to != nullptr && each.from <= to->time && to->time <= each.until;
+  });
+  const bool has_time = served != history.branches.end();
+  return absl::StrCat("the cluster once went back to an earlier state",
+                      restore(has_time ? served->id : history.abandoned_id()),
+                      has_time ? "the writes of that time" : "the writes that it left behind",
+                      history.branches.size() > 1 ? ", and `keelctl archive status` lists further branches" : "");
 }
 
 absl::StatusOr<History> SelectHistory(const Catalog& catalog, const Selection& selection) {
@@ -69,6 +111,8 @@ absl::StatusOr<History> SelectHistory(const Catalog& catalog, const Selection& s
   if (!std::ranges::all_of(fitting, &History::is_cold))
     std::erase_if(fitting, [](const History* each) { return each->is_cold(); });
   if (fitting.size() == 1 && fitting[0]->is_contested() && !selection.takes_newest) return ContestError(*fitting[0]);
+  if (fitting.size() == 1 && selection.needs_consent && selection.archived_by == absl::InfiniteFuture())
+    KEEL_RETURN_IF_ERROR(CheckHasNoOpenLoss(*fitting[0], catalog));
   if (fitting.size() == 1 || (selection.takes_newest && !fitting.empty())) return *fitting.back();
   const std::string all =
       absl::StrJoin(catalog.histories, ", ", [](std::string* out, const History& each) { *out += HistoryText(each); });
@@ -335,7 +379,6 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
   SeparateBranches(&catalog);
   KEEL_ASSIGN_OR_RETURN(History history, SelectHistory(catalog, narrowed));
   Planner planner(dir, std::move(history));
-  if (planner.history_.abandoned_id != 0) planner.NoteBranches(catalog);
   planner.highest_revision_ = highest_revision;
   const auto rank = [](const ArchiveFile& file) {
     return std::pair(file.header.last.position.term, file.name.last_index);
@@ -345,39 +388,6 @@ absl::StatusOr<Planner> Planner::Open(const Location& dir, const Selection& sele
   DropFilesAtForks(&planner.history_);
   if (selection.tries_members) KEEL_RETURN_IF_ERROR(planner.TryMembers());
   return planner;
-}
-
-void Planner::NoteBranches(const Catalog& separated) {
-  std::set<uint64_t> kept;
-  for (const ArchiveFile& file : history_.files) kept.insert(BranchIdOf(file));
-  for (const History& history : separated.histories) {
-    if (!history.is_abandoned && history.id == history_.id) return;
-    if (!history.is_abandoned) branches_.clear();  // The branches so far are those of another history.
-    if (!history.is_abandoned || history.is_caught_up_with) continue;
-    Branch branch{history.id, absl::InfiniteFuture(), absl::InfinitePast()};
-    for (const ArchiveFile* const file : UsableFilesOf(history)) {
-      if (kept.contains(BranchIdOf(*file))) continue;
-      branch.from = std::min(branch.from, file->header.earliest);
-      branch.until = std::max(branch.until, file->header.latest);
-    }
-    branches_.push_back(branch);
-  }
-}
-
-std::string Planner::BranchesText(const Target& target) const {
-  const auto restore = [](uint64_t id) {
-    return absl::StrCat("; `keelctl restore --history ", IdText(id), "` gives ");
-  };
-  if (history_.is_contested())
-    return absl::StrCat("another side has written too", restore(history_.abandoned_id), "the writes of that side");
-  const auto* const to = std::get_if<ToTime>(&target);
-  // A later branch from the same copy also begins at the fork, but has not served until the earlier one had ended.
-  const auto served = std::ranges::find_if(
-      branches_, [to](const Branch& each) { return to != nullptr && each.from <= to->time && to->time <= each.until; });
-  return absl::StrCat("the cluster once went back to an earlier state",
-                      restore(served != branches_.end() ? served->id : history_.abandoned_id),
-                      served != branches_.end() ? "the writes of that time" : "the writes that it left behind",
-                      branches_.size() > 1 ? ", and `keelctl archive status` lists further branches" : "");
 }
 
 absl::Status Planner::TryMembers() {
@@ -412,7 +422,7 @@ absl::StatusOr<Plan> Planner::PlanFor(const Target& target) {
   const auto warn = [&plan](const auto&... text) {
     absl::StrAppend(&plan->warning, plan->warning.empty() ? "" : "; ", text...);
   };
-  if (history_.abandoned_id != 0) warn(BranchesText(target));
+  if (!history_.branches.empty()) warn(BranchesText(history_, target));
   for (const auto& [directory, name] : passed_over_) {
     warn("files of the member ", name,
          " cannot be decrypted or read, and were passed over; compare the members' --archive-recipient with the "

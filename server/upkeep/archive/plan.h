@@ -53,6 +53,8 @@ struct Selection {
   // Tries the newest file of each member first. A member whose file no identity fits is left out, with a warning.
   bool tries_members = false;
   absl::Time archived_by = absl::InfiniteFuture();  // The files that end later are left out.
+  // Refuses a history that has lost writes without the operator's consent, unless a branch or a time is named.
+  bool needs_consent = false;
 };
 
 // Plans restores from one history. Verifies the checksum of every file in a plan. Where possible, replaces a damaged
@@ -78,17 +80,8 @@ class Planner {
   int64_t highest_revision() const { return highest_revision_; }
 
  private:
-  // The files that only an abandoned branch has cover these times.
-  struct Branch {
-    uint64_t id = 0;
-    absl::Time from;
-    absl::Time until;
-  };
-
   Planner(Location dir, History history) : dir_(std::move(dir)), history_(std::move(history)) {}
 
-  void NoteBranches(const Catalog& separated);
-  std::string BranchesText(const Target& target) const;
   absl::Status TryMembers();
   absl::StatusOr<Plan> FindPlan(const Target& target);
   // Verifies the checksums of the files that `wanted` selects. Returns true if all are usable.
@@ -97,7 +90,6 @@ class Planner {
 
   Location dir_;
   History history_;
-  std::vector<Branch> branches_;  // The oldest is first.
   int64_t highest_revision_ = 0;
   // These files have the highest index, and the highest term. The selection may leave their members out.
   std::vector<ArchiveFile> furthest_;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <iterator>
 #include <map>
 #include <set>
 #include <tuple>
@@ -69,11 +70,11 @@ absl::Status CheckHeaders(const Location& dir, History* history, absl::FunctionR
 }
 
 // Leaves a note of each loss that the operator has not accepted, and adds it to `notes`.
-absl::Status NoteLosses(const Location& dir, const std::vector<LossNote>& losses, std::vector<LossNote>* notes) {
-  for (const LossNote& loss : losses) {
-    if (IsAccepted(*notes, loss)) continue;
-    KEEL_RETURN_IF_ERROR(WriteLossNote(dir, loss));
-    notes->push_back(loss);
+absl::Status NoteLosses(const Location& dir, const std::vector<Branch>& branches, std::vector<LossNote>* notes) {
+  for (const Branch& branch : branches) {
+    if (!branch.loss.has_value() || IsAccepted(*notes, *branch.loss)) continue;
+    KEEL_RETURN_IF_ERROR(WriteLossNote(dir, *branch.loss));
+    notes->push_back(*branch.loss);
   }
   return absl::OkStatus();
 }
@@ -108,7 +109,7 @@ struct EndOfBranches {
   uint64_t index = 0;
   absl::Time served = absl::InfinitePast();
   bool is_contested = false;
-  std::vector<LossNote> rewound;
+  std::vector<Branch> rewound;
 };
 
 absl::StatusOr<EndOfBranches> FindEndOfBranches(const Location& dir, absl::Time now, History* history) {
@@ -124,7 +125,7 @@ absl::StatusOr<EndOfBranches> FindEndOfBranches(const Location& dir, absl::Time 
   KEEL_RETURN_IF_ERROR(CheckHeaders(dir, history, [](const ArchiveFile&) { return true; }));
   Catalog catalog{.histories = {*history}};
   SeparateBranches(&catalog, now);
-  end.rewound = FindRewoundLosses(catalog);
+  std::ranges::copy_if(catalog.histories.back().branches, std::back_inserter(end.rewound), &Branch::is_rewound);
   for (const History& branch : catalog.histories) {
     end.is_contested = end.is_contested || branch.is_contested();
     // Only the clocks say which side of a recovery is the abandoned one, so the other side must outlast it clearly.
@@ -255,7 +256,7 @@ absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by, 
   for (const History& history : catalog.histories) {
     Catalog separated{.histories = {history}};
     SeparateBranches(&separated, now);
-    KEEL_RETURN_IF_ERROR(NoteLosses(dir, FindUnaskedLosses(separated), &catalog.losses));
+    KEEL_RETURN_IF_ERROR(NoteLosses(dir, separated.histories.back().branches, &catalog.losses));
   }
   KEEL_RETURN_IF_ERROR(CheckNoOpenLoss(catalog.losses));
   Pruned pruned;

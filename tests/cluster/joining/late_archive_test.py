@@ -12,7 +12,7 @@ from backups import restore_flags
 from harness import KEELCTL, must, remove_note, run, write
 from members import listed, lose
 from older_copies_test import copy, put_back, revision, without_notes
-from outage_test import QUICK, OutageCase, accept_any_loss, kill
+from outage_test import QUICK, OutageCase, accept_any_loss, kill, prune_with_consent
 
 FLAGS = "--archive-dir=archive", "--archive-interval=100ms"
 PASSED_OVER = "keel_archive_passed_over_info"
@@ -83,6 +83,13 @@ class ArchiveCase(OutageCase):
         (member,) = self.static(1)
         must(KEELCTL, "restore", "--from=archive", *flags, *restore_flags(member))
         return self.launch(member)[0].do("get", "", "--prefix", "--keys-only").split()
+
+    def choices(self, *flags):
+        """Returns the flags for the lost branch and for the last one, which a restore demands after an open loss."""
+        refusal = run(KEELCTL, "restore", "--from=archive", "--data-dir=refused", *flags).text
+        self.assertRegex(refusal, "lacks writes at revision .* nobody has accepted")
+        self.assertFalse(os.path.exists("refused"))
+        return [f"{flag}={value}" for flag, value in re.findall(r"`keelctl restore (\S+) (\S+)`", refusal)]
 
 
 class LateArchiveTest(ArchiveCase):
@@ -608,7 +615,7 @@ class PartlyArchivingTest(ArchiveCase):
         self.go_back_on_purpose(a, "good")
         self.wait(lambda: "to revision 3 " in run(KEELCTL, "archive", "status", "archive").text.rpartition("history ")[2])
         kill(a)
-        self.assertEqual(self.restored_keys(), ["early", "good"])
+        self.assertEqual(self.restored_keys(self.choices()[1]), ["early", "good"])
 
     def test_a_restore_to_a_time_names_the_branch_that_has_served_then(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
@@ -621,6 +628,8 @@ class PartlyArchivingTest(ArchiveCase):
             self.go_back_on_purpose(a, key)
             self.archive(a, key, len(key) * 2)
         a.stop()
+        self.choices(then)
+        prune_with_consent(retention="1h")
         restore = KEELCTL, "restore", "--from=archive", "--data-dir=restored"
         self.assertIn("--history", run(*restore, "--to-before-delete=early").text)
         branch = re.search(r"--history (\w+)` gives the writes of that time", run(*restore, then).text)[1]
@@ -651,6 +660,24 @@ class PartlyArchivingTest(ArchiveCase):
         self.assertNotEqual(run(*PRUNE).returncode, 0)
         must(KEELCTL, "archive", "accept-loss", "archive")
         self.assertTrue(self.has(restored, "new"))
+
+    def test_a_restore_does_not_follow_an_idle_copy_unasked(self):
+        (a,) = self.launch(*self.static(1, *by_command()))
+        self.archive(a, "early")
+        copy(a)
+        self.archive(a, "kept", 5)
+        a.stop()
+        self.launch(*without_notes(a))
+        self.wait(lambda: "abandoned" in run(KEELCTL, "archive", "status", "archive").text)
+        a.stop()
+        (lineage,) = (each["id"] for each in json.loads(must(KEELCTL, "archive", "status", "archive", "-w", "json"))["histories"][1:])
+        for flags in [], [f"--history={lineage}"], ["--to-revision=2"], ["--to-before-delete=early"]:
+            choices = self.choices(*flags)
+        self.assertEqual([self.restored_keys(each) for each in choices], [["early", "kept"], ["early"]])
+        self.assertNotEqual(run(*PRUNE).returncode, 0)  # It leaves a note.
+        self.assertEqual([self.restored_keys(each) for each in self.choices()], [["early", "kept"], ["early"]])
+        must(KEELCTL, "archive", "accept-loss", "archive")
+        self.assertEqual(self.restored_keys(), ["early"])
 
     def test_prune_notes_no_branch_on_which_no_client_has_written(self):
         (a,) = self.launch(*self.static(1, *by_command()))
@@ -703,7 +730,7 @@ class PartlyArchivingTest(ArchiveCase):
         self.put(*self.launch(observer), "last")
         self.wait(lambda: len(glob.glob("archive/*.base")) > bases)
         observer.stop()
-        self.assertEqual(self.restored_keys(), ["early", "last", "new"])
+        self.assertEqual(self.restored_keys(self.choices()[1]), ["early", "last", "new"])
 
     def test_prune_takes_no_gap_for_lost_writes(self):
         a, b, c = members = self.members(3, *QUICK)

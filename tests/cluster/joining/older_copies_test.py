@@ -846,7 +846,8 @@ class ArchiveBranchTest(OutageCase):
         self.launch(*members)
 
     def branches(self):
-        """Returns the keys that a restore gives for each abandoned history, and then by default."""
+        """Returns the keys that a restore gives for each abandoned history, and then by default once their loss is accepted."""
+        prune_with_consent(retention="1h")
         histories = json.loads(must(KEELCTL, "archive", "status", "archive", "-w", "json"))["histories"]
         found = []
         for flags in [["--history=" + each["id"]] for each in histories if each.get("abandoned")] + [[]]:

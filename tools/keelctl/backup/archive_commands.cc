@@ -98,6 +98,7 @@ Outcome RunArchiveRestore(Context& context, const ArchiveRestoreFlags& flags) {
   if (Outcome refused = ResolveTarget(flags, &options); refused.code != kExitOk) return refused;
   if (Outcome refused = flags.cluster.Resolve(&options.member); refused.code != kExitOk) return refused;
   options.member.identity_files = flags.identity_files;
+  options.selection.needs_consent = true;
   // Logs only errors, because the replay would log old alarms and membership changes as if they happened now.
   if (!context.flags.debug) ConfigureLog({.level = LogLevel::kError}).IgnoreError();
   if (flags.from.empty()) {

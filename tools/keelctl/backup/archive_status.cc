@@ -75,8 +75,9 @@ nlohmann::ordered_json MomentJson(const std::optional<archive::Moment>& moment) 
 }
 
 bool IsRival(const archive::History& history, const archive::Catalog& catalog) {
-  return std::ranges::any_of(
-      catalog.histories, [&history](const auto& each) { return std::ranges::count(each.rival_ids, history.id) > 0; });
+  const auto is_this_rival = [&](const archive::Branch& branch) { return branch.id == history.id && branch.is_rival; };
+  return std::ranges::any_of(catalog.histories,
+                             [&](const auto& each) { return std::ranges::any_of(each.branches, is_this_rival); });
 }
 
 // A cluster that has begun after all sides have ended was restored from one of them, or has replaced them.

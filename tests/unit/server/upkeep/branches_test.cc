@@ -98,7 +98,7 @@ TEST_P(BranchesWithWrongClockTest, ARecoveryThatHasLostNothingIsNeverOverruled) 
   for (int second = 100; second <= 200; second += 10) Add(kSurvivor, second, Recovered(second));
   if (GetParam() > 200) return ExpectTwoContestedSides();
   ExpectKept(Recovered(200));
-  EXPECT_EQ(Kept().abandoned_id, 0U);
+  EXPECT_EQ(Kept().abandoned_id(), 0U);
 }
 
 TEST_P(BranchesWithWrongClockTest, ALostMemberNeverWinsUnasked) {
@@ -258,10 +258,11 @@ TEST_F(BranchesTest, ALossBeginsWithItsFirstFileEvenIfOnlyLaterOnesAreContradict
   Add(kJoiner, 100, Old(20, 3));
   NameAncestry(10);
   Add(kJoiner, 110, Old(50, 3));
-  const std::vector<LossNote> losses = FindUnaskedLosses({.histories = Separated()});
-  ASSERT_EQ(losses.size(), 1U);
-  EXPECT_EQ(losses[0].revision, 40);
-  EXPECT_EQ(absl::ToUnixSeconds(losses[0].since), 1'800'000'019);
+  const std::vector<Branch> branches = Kept().branches;
+  ASSERT_EQ(branches.size(), 1U);
+  const LossNote loss = branches[0].loss.value_or(LossNote());
+  EXPECT_EQ(loss.revision, 40);
+  EXPECT_EQ(absl::ToUnixSeconds(loss.since), 1'800'000'019);
 }
 
 // The last file is that of a member which has been cut off, and the clocks differ by a little.
@@ -272,7 +273,7 @@ TEST_F(BranchesTest, ABusyClusterHasOneBranch) {
     if (step <= 500) Add(kOther, 9 + 10 * step, Old(200'000UL * step - 20'000));
   }
   Add(kOther, 20'000, Old(200'000UL * 500 - 20'000), absl::Seconds(15'000));
-  EXPECT_EQ(Kept().abandoned_id, 0U);
+  EXPECT_EQ(Kept().abandoned_id(), 0U);
 }
 
 }  // namespace
