@@ -7,6 +7,7 @@ import random
 import shutil
 
 from harness import KEELCTL, b64, must, write
+from members import copy_tree
 from outage_test import OutageCase, kill, spoil_log
 from with_log_test import restore
 
@@ -166,7 +167,7 @@ class DamagedStateTest(OutageCase):
     def test_a_lost_last_table_does_not_make_a_source_seem_ahead(self):
         (a,) = self.fill(1)
         self.crash(a)
-        shutil.copytree(a.name, "copy")
+        copy_tree(a.name, "copy")
         for table in pathlib.Path("copy").glob("state/gen-*/*.sst"):
             os.truncate(table, 100)
         spoil_value(a, "k4")
@@ -208,7 +209,7 @@ class DamagedStateTest(OutageCase):
         (a,) = self.fill(1)
         self.crash(a)
         spoil(a, b"point")
-        shutil.copytree(a.name, "better")
+        copy_tree(a.name, "better")
         for table in tables_of(a)[:-1]:
             table.unlink()
         self.assertRegex(salvage(a, "--fill-from=better"), "The log has never been truncated.* better still has its place")

@@ -6,7 +6,7 @@ import shutil
 import time
 
 from harness import b64, leader_first, must, run
-from members import listed
+from members import copy_tree, listed
 from outage_test import QUICK, OutageCase, kill, set_aside
 
 
@@ -130,7 +130,7 @@ class DeletedFilesTest(OutageCase):
     def test_the_state_keeps_the_writes_of_a_log_that_an_older_copy_replaces(self):
         for accident in "cp -a old/. {0}", "mv {0} gone && mv old {0}":
             (a,) = self.launch(*self.static(1))
-            shutil.copytree(f"{a.name}/log", "old", dirs_exist_ok=True)
+            copy_tree(f"{a.name}/log", "old", dirs_exist_ok=True)
             self.put(a)
             a.pause()
             must("sh", "-c", accident.format(a.name + "/log"))

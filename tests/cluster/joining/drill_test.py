@@ -7,7 +7,7 @@ import re
 import shutil
 
 from harness import KEELCTL, Server, must, run, write
-from members import lose
+from members import copy_tree, lose
 from outage_test import OutageCase, kill, spoil_log
 
 
@@ -45,7 +45,7 @@ class DrillTest(OutageCase):
     def test_older_data_takes_no_port_to_which_its_member_has_moved(self):
         (a,) = self.launch(*self.static(1))
         a.stop()
-        shutil.copytree(a.name, "older")
+        copy_tree(a.name, "older")
         a.url = f"http://127.0.0.1:{self.port()}"
         a.up(f"--listen-client-urls={a.url}", f"--advertise-client-urls={a.url}").stop()
         self.refuses(Server(self, "--drill", "--data-dir=older", f"--listen-client-urls={a.url}"), "an original member has that of")
@@ -88,7 +88,7 @@ class DrillTest(OutageCase):
         self.assertIn("holds no member", self.refusal("mistyped"))
         self.assertFalse(os.path.exists("mistyped"))
         shutil.copytree(a.name, "linked", copy_function=os.link)
-        shutil.copytree(a.name, "without-join", symlinks=True, ignore=shutil.ignore_patterns("JOIN"))
+        copy_tree(a.name, "without-join", symlinks=True, ignore=shutil.ignore_patterns("JOIN"))
         os.rename(a.name, "renamed")
         for folder in "renamed", "linked", "without-join", "restored":
             before = contents(folder, f"{a.name}.wal")

@@ -8,7 +8,7 @@ import tempfile
 
 from backups import restore_flags
 from harness import KEELCTL, b64, introduce, must, remove_note, run, write
-from members import lose
+from members import copy_tree, lose
 from outage_test import QUICK, OutageCase, kill
 from with_log_test import restore
 
@@ -47,7 +47,7 @@ class ArchivesTest(OutageCase):
         self.says(a, "but n11 has an --archive-dir")
         restart(a, "--archive-dir=short", "--restore-from=short")
         self.says(a, "copy its files into short")
-        shutil.copytree("long", "short", dirs_exist_ok=True)
+        copy_tree("long", "short", dirs_exist_ok=True)
         self.assertTrue(self.has(a))
 
     def test_a_restore_flag_on_another_member_forms_no_empty_cluster(self):
@@ -102,7 +102,7 @@ class ArchivesTest(OutageCase):
             self.assertFalse(self.has(*self.launch(a)))
             self.wait(lambda a=a: a.metric("keel_archive_lag_seconds") == 0)
             a.stop()
-            shutil.copytree(f"volume{number}", f"archive{number}", dirs_exist_ok=True)
+            copy_tree(f"volume{number}", f"archive{number}", dirs_exist_ok=True)
             self.advice("has found writes in its archive", *self.launch(a))
             a.stop()
 
@@ -119,7 +119,7 @@ class ArchivesTest(OutageCase):
             os.rename(f"archive{number}", f"volume{number}")
             self.launch(*members)
             self.wait(lambda b=b: b.metric("keel_archive_lag_seconds") == 0)
-            shutil.copytree(f"volume{number}", f"archive{number}", dirs_exist_ok=True)
+            copy_tree(f"volume{number}", f"archive{number}", dirs_exist_ok=True)
             self.advice("has found writes in its archive", *members)
             self.wait(lambda b=b: b.metric("keel_archive_held"))
             must(KEELCTL, "archive", "accept-loss", f"archive{number}")
@@ -215,7 +215,7 @@ class ArchivesTest(OutageCase):
         self.launch(*members)
         self.archive(a, "early")
         a.do("snapshot", "save", "older")
-        shutil.copytree("archive", "shorter", ignore=shutil.ignore_patterns(".*", "*.partial"))
+        copy_tree("archive", "shorter", ignore=shutil.ignore_patterns(".*", "*.partial"))
         self.archive(a)
         a.do("snapshot", "save", "newer")
         shutil.copy("newer", "copy")
@@ -327,7 +327,7 @@ class ArchivesTest(OutageCase):
         original, twin = (self.static(1, "--archive-dir=archive", "--archive-interval=100ms")[0] for _ in range(2))
         self.archive(*self.launch(original), "early")
         original.stop()
-        shutil.copytree(original.name, twin.name)
+        copy_tree(original.name, twin.name)
         original.set("--archive-dir=unmounted")
         write("unmounted", "")
         self.launch(original)
@@ -348,7 +348,7 @@ class ArchivesTest(OutageCase):
         self.archive(self.launch(*originals)[2], "early")
         for original, twin in zip(originals, twins):
             original.stop()  # A kill could come before the member has noted that the last one has started.
-            shutil.copytree(original.name, twin.name)
+            copy_tree(original.name, twin.name)
         self.archive(self.launch(*twins)[2])
         kill(*twins)
         a, b, c = originals
@@ -369,7 +369,7 @@ class ArchivesTest(OutageCase):
         self.archive(*self.launch(original), "early")
         self.wait(lambda: glob.glob("archive/*.base"))
         original.pause()
-        shutil.copytree(original.name, twin.name)
+        copy_tree(original.name, twin.name)
         before = len(sequences())
         self.launch(twin)
         self.wait(lambda: len(sequences()) > before)
@@ -542,7 +542,7 @@ class ArchivesTest(OutageCase):
         lose(a)
         a.set("--restore-from=archive")
         self.archive(*self.launch(a), "restored")
-        shutil.copytree("archive", "below the mount")
+        copy_tree("archive", "below the mount")
         self.archive(a)
         a.stop()
         lose(a)
@@ -550,14 +550,14 @@ class ArchivesTest(OutageCase):
         os.rename("below the mount", "archive")
         a.launch()
         self.says(a, "--restore-from is left over")
-        shutil.copytree("volume", "archive", dirs_exist_ok=True)
+        copy_tree("volume", "archive", dirs_exist_ok=True)
         self.assertTrue(self.has(a))
 
     def test_a_leftover_flag_restores_only_an_archive_that_has_kept_up(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
         self.archive(a, "early")
         lose(a)
-        shutil.copytree("archive", "fetched")
+        copy_tree("archive", "fetched")
         a.set("--restore-from=fetched")
         self.archive(*self.launch(a))
         a.stop()
@@ -565,7 +565,7 @@ class ArchivesTest(OutageCase):
         a.launch()
         self.advice("--restore-from is left over", a)
         kill(a)
-        shutil.copytree("archive", "fetched", dirs_exist_ok=True)
+        copy_tree("archive", "fetched", dirs_exist_ok=True)
         self.assertTrue(self.has(*self.launch(a)))
 
     def test_a_leftover_consent_and_another_cluster_id_found_nothing(self):

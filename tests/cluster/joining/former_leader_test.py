@@ -6,7 +6,7 @@ import pathlib
 import shutil
 
 from harness import KEELCTL, b64, leader_first, run
-from members import lose
+from members import copy_tree, lose
 from outage_test import QUICK, OutageCase, kill
 from uneven_restore_test import restore
 from with_log_test import restore as restore_offline
@@ -30,7 +30,7 @@ class FormerLeaderTest(OutageCase):
         a, b, c = self.strand(*flags)
         kill(a)
         for member in b, c:
-            shutil.copytree(member.name, member.name + ".copy")
+            copy_tree(member.name, member.name + ".copy")
         self.launch(b, c)
         self.put(b)
         self.assertTrue(self.has(c))
@@ -53,7 +53,7 @@ class FormerLeaderTest(OutageCase):
     def test_its_copy_knows_that_it_is_older(self):
         a, b, c = self.strand()
         a.pause()
-        shutil.copytree(a.name, a.name + ".copy")
+        copy_tree(a.name, a.name + ".copy")
         self.launch(b, c)
         self.put(b)
         a.resume()

@@ -5,7 +5,7 @@ import re
 import shutil
 
 from harness import KEELCTL, Server, introduce, must
-from members import listed, lose
+from members import copy_tree, listed, lose
 from outage_test import QUICK, OutageCase, kill
 from with_log_test import restore
 
@@ -98,7 +98,7 @@ class FormerMembersTest(OutageCase):
         successor = Server(self, peer_scheme=member.peer_url.split(":")[0])
         own = {name: value for name, value in successor.settings.items() if name.endswith(("-urls", "data-dir"))}
         successor.settings = member.settings | own
-        shutil.copytree(member.name, successor.name)
+        copy_tree(member.name, successor.name)
         return successor
 
     def move_all(self, members):

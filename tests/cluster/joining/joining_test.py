@@ -4,10 +4,9 @@ import glob
 import json
 import os
 import re
-import shutil
 
 from harness import KEELCTL, KEELD, must, read, run, write
-from members import SECRET, JoinCase, listed, lose
+from members import JoinCase, SECRET, copy_tree, listed, lose
 
 
 def voters(member):
@@ -25,7 +24,7 @@ class HealingTest(JoinCase):
         self.assertEqual(c.probe("/readyz/non_learner"), 200)
         ids.add(listed(c)["n11"]["ID"])
         c.stop()
-        shutil.copytree(c.name, "copy")
+        copy_tree(c.name, "copy")
         self.launch(c)
         lose(c)
         os.rename("copy", c.name)

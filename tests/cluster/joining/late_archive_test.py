@@ -10,7 +10,7 @@ import shutil
 
 from backups import restore_flags
 from harness import KEELCTL, must, remove_note, run, write
-from members import listed, lose
+from members import copy_tree, listed, lose
 from older_copies_test import copy, put_back, revision, without_notes
 from outage_test import QUICK, OutageCase, accept_any_loss, kill, prune_with_consent
 
@@ -100,7 +100,7 @@ class LateArchiveTest(ArchiveCase):
         for member in members:
             member.pause()
         for member in members:
-            shutil.copytree(member.name, member.name + ".copy")
+            copy_tree(member.name, member.name + ".copy")
         for member in members:
             member.resume()
         reached = self.archive(members[0], "kept", 10)
@@ -161,7 +161,7 @@ class LateArchiveTest(ArchiveCase):
         earlier = set(glob.glob("archive/*.base"))
         self.wait(lambda: self.put(a, "new") or earlier.isdisjoint(glob.glob("archive/*.base")))
         a.pause()
-        shutil.copytree("archive", "away", dirs_exist_ok=True)
+        copy_tree("archive", "away", dirs_exist_ok=True)
         bring_archive_back(a)
         self.finds(reached, a)
         self.assertLessEqual(lost, set(os.listdir("archive")))
@@ -189,7 +189,7 @@ class LateArchiveTest(ArchiveCase):
         (a,) = self.launch(*self.static(1, *FLAGS))
         self.archive(a, "early")
         a.stop()
-        shutil.copytree(a.name, "first")
+        copy_tree(a.name, "first")
         reached = {}
         for key, count in ("smaller", 5), ("larger", 20):
             self.launch(a)
@@ -201,7 +201,7 @@ class LateArchiveTest(ArchiveCase):
             self.wait(lambda: a.metric("keel_archive_lag_seconds") == 0)
             lose(a)
             remove_note(a.name)
-            shutil.copytree("first", a.name)
+            copy_tree("first", a.name)
             take_archive_down()
         bring_archive_back(*self.launch(a))
         for key in "larger", "smaller":
@@ -232,7 +232,7 @@ class LateArchiveTest(ArchiveCase):
         kill(old)
         shutil.rmtree("archive")
         must(KEELCTL, "snapshot", "restore", "backup", "--advance-revision", *restore_flags(a))
-        shutil.copytree(a.name, a.name + ".copy")
+        copy_tree(a.name, a.name + ".copy")
         a.set("--archive-retention=0")
         reached = self.archive(*self.launch(a), "kept", 10)
         kill(a)
@@ -311,7 +311,7 @@ class LateArchiveTest(ArchiveCase):
         for member in members:
             member.stop()
         for member in members:
-            shutil.copytree(member.name, member.name + ".copy")
+            copy_tree(member.name, member.name + ".copy")
         self.launch(*members)
         for _ in range(40):
             self.put(c, "kept")
@@ -441,7 +441,7 @@ class LateArchiveTest(ArchiveCase):
         original, twin = (self.static(1, *FLAGS)[0] for _ in range(2))
         self.archive(*self.launch(original), "early")
         original.pause()
-        shutil.copytree(original.name, twin.name)
+        copy_tree(original.name, twin.name)
         reached = self.archive(*self.launch(twin), "kept", 5)
         pieces = len(glob.glob("archive/*.piece"))
         self.wait(lambda: len(glob.glob("archive/*.piece")) > pieces + 30)  # A shorter pause is an election.
@@ -496,7 +496,7 @@ class PartlyArchivingTest(ArchiveCase):
         for member in members:
             member.stop()
         for member in members:
-            shutil.copytree(member.name, member.name + ".copy")
+            copy_tree(member.name, member.name + ".copy")
         reached = self.archive(self.launch(*members)[2], "kept")
         kill(*members)
         without_notes(*members)
@@ -598,7 +598,7 @@ class PartlyArchivingTest(ArchiveCase):
         """Starts the member on its copy, and writes the key before it archives again."""
         member.stop()
         shutil.rmtree(member.name)
-        shutil.copytree(member.name + ".copy", member.name)
+        copy_tree(member.name + ".copy", member.name)
         remove_note(member.name)
         del member.settings["archive-dir"]
         self.put(*self.launch(member), key)
@@ -683,7 +683,7 @@ class PartlyArchivingTest(ArchiveCase):
         (a,) = self.launch(*self.static(1, *by_command()))
         self.archive(a, "early")
         a.stop()
-        shutil.copytree(a.name, a.name + ".copy")
+        copy_tree(a.name, a.name + ".copy")
         for _ in range(2):
             files = len(os.listdir("archive"))
             self.launch(a)
@@ -720,7 +720,7 @@ class PartlyArchivingTest(ArchiveCase):
         observer.set(*by_command())
         self.put(*self.launch(voter), "early")
         voter.stop()
-        shutil.copytree(voter.name, voter.name + ".copy")
+        copy_tree(voter.name, voter.name + ".copy")
         self.launch(voter)
         self.archive(*self.launch(observer), "kept", 30)
         kill(voter)
@@ -791,7 +791,7 @@ class PartlyArchivingTest(ArchiveCase):
         (a, b, c), (twin,) = self.three_with_one_archive(), self.static(1, *FLAGS, "--initial-cluster-state=existing")
         self.archive(self.launch(a, b, c)[2], "early")
         c.stop()
-        shutil.copytree(c.name, c.name + ".copy")
+        copy_tree(c.name, c.name + ".copy")
         twin.set(f"--data-dir={c.name}.copy", f"--name={c.name}", f"--initial-cluster={c.name}={twin.peer_url}")
         self.archive(*self.launch(twin), "kept")
         for member in twin, a, b:
@@ -804,7 +804,7 @@ class PartlyArchivingTest(ArchiveCase):
         (original,), (twin,), (added,) = self.static(1, *FLAGS), self.static(1), self.static(1, *FLAGS)
         self.archive(*self.launch(original), "early")
         original.stop()
-        shutil.copytree(original.name, twin.name)
+        copy_tree(original.name, twin.name)
         self.launch(twin)[0].do("member", "add", added.name, f"--peer-urls={added.peer_url}")
         added.set(f"--initial-cluster={twin.name}={twin.peer_url},{added.name}={added.peer_url}", "--initial-cluster-state=existing")
         self.archive(*self.launch(added), "kept", 3)

@@ -1,6 +1,7 @@
 """Members that run with --join on loopback."""
 
 import glob
+import os
 import shutil
 import sys
 import time
@@ -46,6 +47,19 @@ class JoinCase(Case):
     def says(self, member, text):
         """Waits until the member has logged `text`, and is up without being ready. A running one logs before it stops."""
         self.wait(lambda: text in member.log() and member.probe("/readyz?exclude=linearizable_read") != 200 and member.probe("/livez") == 200)
+
+
+def copy_tree(source, target, **options):
+    """Copies like shutil.copytree(), but allocates a member's reserve. Writing its 64 MiB would slow all tests' syncs."""
+
+    def copy_file(file, to):
+        if os.path.basename(file) != "RESERVE" or (size := os.path.getsize(file)) == 0:
+            return shutil.copy2(file, to)
+        with open(to, "wb") as reserve:
+            os.posix_fallocate(reserve.fileno(), 0, size)
+        return shutil.copystat(file, to)
+
+    shutil.copytree(source, target, copy_function=copy_file, **options)
 
 
 def lose(*members):

@@ -19,7 +19,7 @@ from harness import (
     run,
     write,
 )
-from members import listed, lose
+from members import copy_tree, listed, lose
 from outage_test import (
     QUICK,
     OutageCase,
@@ -34,7 +34,7 @@ from with_log_test import restore
 def copy(*members):
     for member in members:
         member.pause()
-        shutil.copytree(member.name, member.name + ".copy")
+        copy_tree(member.name, member.name + ".copy")
         member.resume()
 
 
@@ -152,7 +152,7 @@ class OlderCopiesTest(OutageCase):
     def test_the_latest_files_count_when_they_are_unpacked_over_a_refused_copy(self):
         a, b, c = self.launch(*self.static(3))
         a.stop()
-        shutil.copytree(a.name, "older")
+        copy_tree(a.name, "older")
         self.put_everywhere("kept", *self.launch(a), b, c)
         a.stop()
         os.rename(a.name, "latest")
@@ -196,7 +196,7 @@ class OlderCopiesTest(OutageCase):
 
     def test_members_wait_on_the_path_from_before_a_move_or_a_restore(self):
         def move(member):
-            shutil.copytree(member.name, member.name + ".restored")
+            copy_tree(member.name, member.name + ".restored")
             member.set(f"--data-dir={member.name}.restored")
 
         for go_on in move, lambda member: restore(member, "snapshot", "restore", "backup", log=""):
@@ -257,7 +257,7 @@ class OlderCopiesTest(OutageCase):
     def test_a_later_directory_is_found_without_the_link_that_has_led_to_it(self):
         (a,) = self.launch(*self.static(1))
         a.stop()
-        shutil.copytree(a.name, "moved")
+        copy_tree(a.name, "moved")
         os.symlink("moved", "link")
         a.set("--data-dir=link")
         self.put(*self.launch(a))
@@ -360,7 +360,7 @@ class OlderCopiesTest(OutageCase):
     def test_the_latest_directory_waits_for_its_running_copy_and_is_not_marked(self):
         (a, b, c), (twin,) = self.launch(*self.static(3)), self.static(1, "--initial-cluster-state=existing")
         c.stop()
-        shutil.copytree(c.name, twin.name)
+        copy_tree(c.name, twin.name)
         self.launch(c)
         b.stop()
         self.put(a)
@@ -413,7 +413,7 @@ class OlderCopiesTest(OutageCase):
         a.stop()
         b.stop()
         os.rename(b.name, "own")
-        shutil.copytree(a.name, b.name)
+        copy_tree(a.name, b.name)
         b.launch()
         self.says(b, "has the data directory of n9")
         self.put_everywhere("later", *self.launch(a), c)
@@ -427,7 +427,7 @@ class OlderCopiesTest(OutageCase):
         for a, b, c in self.members(3, *QUICK), self.static(3):
             self.put_everywhere("kept", *self.launch(a, b, c))
             kill(a, b, c)  # Only the logs have the names.
-            shutil.copytree(a.name, b.name + ".copy")
+            copy_tree(a.name, b.name + ".copy")
             without_notes(b)
             b.set("--initial-cluster-state=existing")
             b.launch()
@@ -495,7 +495,7 @@ class OlderCopiesTest(OutageCase):
     def test_a_copy_with_its_current_log_keeps_its_revision(self):
         (a,) = self.launch(*self.static(1, "--wal-dir=wal"))
         a.stop()
-        shutil.copytree(a.name, a.name + ".copy", symlinks=True)
+        copy_tree(a.name, a.name + ".copy", symlinks=True)
         self.put(*self.launch(a))
         reached = revision(a)
         a.stop()
@@ -864,7 +864,7 @@ class ArchiveBranchTest(OutageCase):
             self.archive(kept, 1, *members)
             kill(*members)
             for member in members:
-                shutil.copytree(member.name, member.name + lost)
+                copy_tree(member.name, member.name + lost)
                 member.set(f"--data-dir={member.name}{lost}")
             self.launch(*members)
             self.archive(lost, 30, *members)
@@ -993,7 +993,7 @@ class ArchiveBranchTest(OutageCase):
         (a,) = self.launch(*self.members(1, *QUICK, *self.FLAGS, size=1))
         self.archive("a", 1, a)
         a.stop()
-        shutil.copytree("archive", "stale")
+        copy_tree("archive", "stale")
         self.archive("later", 1, *self.launch(a))
         a.stop()
         lose(a)
@@ -1049,7 +1049,7 @@ class ArchiveBranchTest(OutageCase):
         a, b, c = self.launch(*self.static(3, *self.FLAGS))
         self.archive("a", 1, a, b, c)
         kill(c)
-        shutil.copytree("archive", "other")
+        copy_tree("archive", "other")
         a.stop()
         a.set("--archive-base-interval=1s")
         bases = len(glob.glob("archive/*.base"))

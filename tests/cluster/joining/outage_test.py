@@ -20,7 +20,7 @@ from harness import (
     serving,
     write,
 )
-from members import JoinCase, listed, lose
+from members import JoinCase, copy_tree, listed, lose
 
 QUICK = "--election-timeout=500", "--heartbeat-interval=50"
 
@@ -171,7 +171,7 @@ class PassingFaultTest(OutageCase):
         (a,) = self.launch(*self.static(1))
         for key, part in ("whole", a.name), ("log", a.name + "/log"):
             a.stop()
-            shutil.copytree(part, key)
+            copy_tree(part, key)
             self.launch(a)
             self.put(a, key)
             swap = f"mv {part} between && mv {key} {part} && mv between {key}"
@@ -379,7 +379,7 @@ class ConsentTest(OutageCase):
         def forced(*flags, **options):
             """Returns a forced start on a copy of the third member's directory."""
             member = Server(self, *QUICK, "--force-new-cluster", *flags, **options)
-            shutil.copytree(c.name, member.name)
+            copy_tree(c.name, member.name)
             return member
 
         self.refuses(forced(), "TLS with it fails")
@@ -687,19 +687,19 @@ class IdentityTest(OutageCase):
         (a,), (copy,) = self.launch(*self.static(1, "--wal-dir=wal")), self.static(1, "--initial-cluster-state=existing")
         self.put(a)
         a.stop()
-        shutil.copytree(a.name, copy.name, symlinks=True)
+        copy_tree(a.name, copy.name, symlinks=True)
         self.refuses(copy, "would write into its log")
         copy.set("--force-new-cluster")
         self.refuses(copy, "would write into its log")
         self.assertTrue(self.has(*self.launch(a)))
         a.stop()
-        shutil.copytree(a.name, "moved", symlinks=True)
+        copy_tree(a.name, "moved", symlinks=True)
         a.set("--data-dir=moved")
         self.refuses(a, "rename the former directory")
         os.rename(a.name, "former")
         self.assertTrue(self.has(*self.launch(a)))
         a.stop()
-        shutil.copytree("wal", "moved wal")
+        copy_tree("wal", "moved wal")
         a.set("--wal-dir=moved wal")
         self.refuses(a, "remove the link")
         os.remove("moved/log")
@@ -711,7 +711,7 @@ class IdentityTest(OutageCase):
         for member, copy in zip(members, copies):
             self.assertTrue(self.has(member))
             member.pause()
-            shutil.copytree(member.name, copy.name, symlinks=copy is copies[2])
+            copy_tree(member.name, copy.name, symlinks=copy is copies[2])
             member.resume()
         self.refuses(copies[0], "was found running elsewhere")
         self.refuses(copies[2], "in use by another process")

@@ -2,10 +2,10 @@
 
 import fcntl
 import os
-import shutil
 import signal
 import time
 
+from members import copy_tree
 from outage_test import QUICK, kill, set_aside
 from sides import SidesCase
 
@@ -13,7 +13,7 @@ from sides import SidesCase
 class RecoveredCopiesTest(SidesCase):
     def forced_copy(self, member):
         (clone,) = self.static(1)
-        shutil.copytree(member.name, clone.name)
+        copy_tree(member.name, clone.name)
         clone.set("--force-new-cluster", "--initial-cluster-state=existing")
         return clone
 
@@ -57,7 +57,7 @@ class RecoveredCopiesTest(SidesCase):
                 clone = self.forced_copy(c)
             else:
                 (clone,) = self.members(1, *QUICK, f"--name={c.settings['name']}", f"--join={c.settings['join']}")
-                shutil.copytree(c.name, clone.name)
+                copy_tree(c.name, clone.name)
             self.put(a)
             self.assertTrue(self.has(b))
             kill(a, b)

@@ -9,6 +9,7 @@ import re
 import shutil
 
 from harness import KEELCTL, b64, eventually, run, write
+from members import copy_tree
 from outage_test import QUICK, OutageCase, cut_tables, kill, set_aside, spoil_log
 
 
@@ -88,7 +89,7 @@ class SalvageTest(OutageCase):
         self.wait(lambda: "to revision 2 " in run(KEELCTL, "archive", "status", "archive").text)
         kill(a)
         os.rename("archive", "behind")
-        shutil.copytree(f"{a.name}/state", "state")
+        copy_tree(f"{a.name}/state", "state")
         self.put(*self.launch(a))
         a.stop()  # A kill could come before it has noted that the new term is committed, which links it to the gap.
         shutil.rmtree(f"{a.name}/state")

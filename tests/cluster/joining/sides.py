@@ -1,8 +1,7 @@
 """Steps that make two sides of one cluster."""
 
-import shutil
 
-from members import listed
+from members import copy_tree, listed
 from outage_test import OutageCase
 
 
@@ -38,7 +37,7 @@ class SidesCase(OutageCase):
             member.stop()
         moved = self.static(3)[:2]
         for original, clone in zip(retired, moved):
-            shutil.copytree(original.name, clone.name)
+            copy_tree(original.name, clone.name)
             clone.set("--initial-cluster-state=existing", f"--name={original.name}")
         self.launch(*moved)
         for _ in range(30):

@@ -2,12 +2,11 @@
 
 import glob
 import re
-import shutil
 import time
 
 from backups import restore_flags
 from harness import KEELCTL, must, read, run
-from members import lose
+from members import copy_tree, lose
 from older_copies_test import copy, without_notes
 from outage_test import QUICK, accept_any_loss, kill, prune_with_consent, set_aside
 from sides import SidesCase
@@ -38,7 +37,7 @@ class TwoSidesTest(SidesCase):
         for original in originals:
             original.pause()
         for original, clone in zip(originals, clones):
-            shutil.copytree(original.name, clone.name)
+            copy_tree(original.name, clone.name)
         self.put(self.launch(*clones)[0], "other side")
         # A survey that is still under way would make the sides meet. A member notes new URLs between two surveys.
         self.wait(lambda: all(each.peer_url in read(f"{clone.name}/JOIN") for clone in clones for each in clones))
@@ -77,7 +76,7 @@ class TwoSidesTest(SidesCase):
         original.pause()
         clones = [self.static(1, "--archive-dir=archive", *flags)[0] for _ in range(count)]
         for clone in clones:
-            shutil.copytree(original.name, clone.name)
+            copy_tree(original.name, clone.name)
         return original, *self.launch(*clones)
 
     def test_sides_that_overlap_within_one_piece_are_all_contested(self):
@@ -126,7 +125,7 @@ class TwoSidesTest(SidesCase):
             self.put(*self.launch(original), "early")
             self.wait(lambda original=original: "wrote a base" in original.log() and original.metric("keel_archive_lag_seconds") == 0)
             original.pause()
-            shutil.copytree(original.name, clone.name)
+            copy_tree(original.name, clone.name)
             pieces = len(glob.glob(f"{archive}/*.piece")) + idle_pieces
             original.resume()
             self.wait(lambda archive=archive, pieces=pieces: len(glob.glob(f"{archive}/*.piece")) >= pieces)
@@ -156,7 +155,7 @@ class TwoSidesTest(SidesCase):
         self.launch(original)
         self.wait(lambda: "wrote a base" in original.log())
         original.stop()
-        shutil.copytree(original.name, clone.name)
+        copy_tree(original.name, clone.name)
         original.set("--archive-dir=")
         self.put(*self.launch(original))
         original.stop()
@@ -381,7 +380,7 @@ class TwoSidesTest(SidesCase):
         for original in originals:
             original.stop()
         for original, clone in zip(originals, clones):
-            shutil.copytree(original.name, clone.name)
+            copy_tree(original.name, clone.name)
             clone.set(f"--name={original.settings['name']}")
         return originals, clones
 
@@ -457,7 +456,7 @@ class TwoSidesTest(SidesCase):
             member.stop()
         moved = self.static(3)[:2]
         for original, clone in zip((a, b), moved):
-            shutil.copytree(original.name, clone.name)
+            copy_tree(original.name, clone.name)
             clone.set("--initial-cluster-state=existing", f"--name={original.name}")
         self.launch(*moved)
         self.wait(lambda: all(clone.peer_url in c.ctl("member", "list").text for clone in moved))

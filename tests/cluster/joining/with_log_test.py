@@ -9,7 +9,7 @@ import shutil
 import struct
 
 from harness import KEELCTL, b64, leader_first, must, remove_note, run, write
-from members import lose
+from members import copy_tree, lose
 from outage_test import (
     QUICK,
     OutageCase,
@@ -305,7 +305,7 @@ class WithLogTest(OutageCase):
         (a,) = self.launch(*self.static(1))
         self.put(a, "early")
         a.stop()
-        shutil.copytree(a.name, "copy")
+        copy_tree(a.name, "copy")
         self.put(*self.launch(a), "one side")
         a.do("snapshot", "save", "backup")
         a.stop()
@@ -317,7 +317,7 @@ class WithLogTest(OutageCase):
             self.put(a, f"other side {number}")
             self.await_hash(a)
         a.stop()
-        shutil.copytree("copy/log", "cut")
+        copy_tree("copy/log", "cut")
         for segment in pathlib.Path("cut").glob("0*.log"):
             segment.write_bytes(segment.read_bytes().partition(b"other side 4")[0])
         for log in "copy", "copy/log", "cut":
@@ -342,7 +342,7 @@ class WithLogTest(OutageCase):
         (a,) = self.launch(*self.static(1, "--archive-dir=archive", "--archive-interval=100ms"))
         pieces = self.archive_keys(a, range(3))
         a.stop()
-        shutil.copytree(a.name, "lagging")
+        copy_tree(a.name, "lagging")
         pieces += self.archive_keys(*self.launch(a), range(3, 6))
         a.stop()
         for piece in pieces[1]:
@@ -406,7 +406,7 @@ class WithLogTest(OutageCase):
             member.set("--archive-base-interval=1s", "--archive-retention=1s")
         self.go_on_behind_the_archive(b, c)
         self.archive_keys(b, [1, 2])
-        shutil.copytree("archive", "pruned", ignore=shutil.ignore_patterns(".*", "*.partial"))
+        copy_tree("archive", "pruned", ignore=shutil.ignore_patterns(".*", "*.partial"))
         prune_with_consent("pruned")
         self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=pruned", log=""))
 
