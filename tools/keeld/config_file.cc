@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -113,7 +114,35 @@ absl::Status RefuseMistypedDrill(const YamlNode& key) {
                      absl::StrCat("'", key.text, "' is no setting in this place; write 'drill' at the top level"));
 }
 
-absl::Status ReadMap(const std::string& block, const YamlNode& map, ConfigFile* file) {
+// The entries of a file that are no settings, and the values that are. An unknown block may only hold an anchor.
+struct Leftovers {
+  struct Entry {
+    std::string path;
+    const YamlNode* key;
+    const YamlNode* value;
+  };
+  std::vector<Entry> unknown;
+  std::set<const YamlNode*> seen;
+};
+
+// A setting may stand in a block that the operator has made up, so the keys within count as unknown ones too.
+absl::Status NoteUnknown(const Leftovers::Entry& entry, std::set<const YamlNode*>* seen, ConfigFile* file) {
+  if (entry.key != nullptr) {
+    KEEL_RETURN_IF_ERROR(RefuseMistypedRestriction(*entry.key));
+    KEEL_RETURN_IF_ERROR(RefuseMistypedDrill(*entry.key));
+    file->unknown_keys.push_back(entry.path);
+  }
+  if (!seen->insert(entry.value).second) return absl::OkStatus();
+  for (const YamlNode::Ptr& item : entry.value->items)
+    KEEL_RETURN_IF_ERROR(NoteUnknown({entry.path, nullptr, item.get()}, seen, file));
+  for (const auto& [key, value] : entry.value->entries) {
+    if (value->is_null() || seen->contains(value.get())) continue;
+    KEEL_RETURN_IF_ERROR(NoteUnknown({absl::StrCat(entry.path, ".", key->text), key.get(), value.get()}, seen, file));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ReadMap(const std::string& block, const YamlNode& map, Leftovers* leftovers, ConfigFile* file) {
   if (map.is_null()) return absl::OkStatus();
   if (map.kind != YamlNode::Kind::kMapping) {
     return absl::InvalidArgumentError(absl::StrCat(block.empty() ? "the file" : block, " is not a map of settings"));
@@ -130,17 +159,17 @@ absl::Status ReadMap(const std::string& block, const YamlNode& map, ConfigFile* 
     const std::string key = absl::AsciiStrToLower(written);
     const std::string path = block.empty() ? key : absl::StrCat(block, ".", key);
     if (std::find(std::begin(kBlocks), std::end(kBlocks), path) != std::end(kBlocks)) {
-      KEEL_RETURN_IF_ERROR(ReadMap(path, *pair.second, file));
+      KEEL_RETURN_IF_ERROR(ReadMap(path, *pair.second, leftovers, file));
       continue;
     }
     const std::string name = FlagName(block, key);
     const Flag* const flag = FindFlag(name);
     if (flag == nullptr || flag->name == "config-file") {
-      KEEL_RETURN_IF_ERROR(RefuseMistypedRestriction(*pair.first));
-      KEEL_RETURN_IF_ERROR(RefuseMistypedDrill(*pair.first));
-      file->unknown_keys.push_back(block.empty() ? written : absl::StrCat(block, ".", written));
+      leftovers->unknown.push_back(
+          {block.empty() ? written : absl::StrCat(block, ".", written), pair.first.get(), pair.second.get()});
       continue;
     }
+    leftovers->seen.insert(pair.second.get());
     KEEL_ASSIGN_OR_RETURN(std::string text, Text(path, *pair.second));
     if (Unwrap(text).empty()) continue;
     if (flag->kind == FlagKind::kDuration) {
@@ -161,7 +190,10 @@ absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text) {
   if (documents.size() > 1) {
     return ErrorAtLine(documents[1]->line, "a second document begins, whose settings would be lost; remove the '---'");
   }
-  if (!documents.empty()) KEEL_RETURN_IF_ERROR(ReadMap("", *documents[0], &file));
+  Leftovers leftovers;
+  if (!documents.empty()) KEEL_RETURN_IF_ERROR(ReadMap("", *documents[0], &leftovers, &file));
+  for (const Leftovers::Entry& entry : leftovers.unknown)
+    KEEL_RETURN_IF_ERROR(NoteUnknown(entry, &leftovers.seen, &file));
   return file;
 }
 

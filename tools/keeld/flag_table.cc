@@ -444,9 +444,9 @@ const Flag kFlags[] = {
     {.name = "repeat-restore",
      .kind = kBool,
      .default_text = "false",
-     .help =
-         "Load the data of --restore-from whenever all members are empty, even if they have served with it. "
-         "It also renews a --form-empty that the cluster in the archive has had. Leave it set only in a test fixture.",
+     .help = "Load the data of --restore-from whenever all members are empty, even if they have served with it. "
+             "It also takes the last cluster of an archive that may lack the writes of another one, and renews a "
+             "--form-empty that the cluster in the archive has had. Leave it set only in a test fixture.",
      .set = SetBool<&Config::repeat_restore>},
     {.name = "restore-identity",
      .help = "Files with the age secret keys that decrypt --restore-from. Take them off the members afterwards.",

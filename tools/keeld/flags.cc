@@ -168,6 +168,19 @@ bool IsSuggestionOfMemberAdd(const Flag& flag, const Environment& environment) {
          (flag.name == "listen-peer-urls" || flag.name == "listen-client-urls" || flag.name == "advertise-client-urls");
 }
 
+// As in etcd, a flag whose value is missing takes the next flag for it, as after an unset variable in a script.
+absl::Status NoteSwallowedFlags(const std::vector<Given>& given, std::vector<std::string>* ignored, CommandLine* line) {
+  for (const Given& each : given) {
+    const std::string next = each.value.substr(0, each.value.find('='));
+    if (!next.starts_with("--") || FindFlag(next.substr(2)) == nullptr) continue;
+    const std::string text = absl::StrCat("--", each.written, " lacks a value, and takes ", next, " for it");
+    if (line->action == CommandLine::Action::kCheck || IsMeantAsDrill(next)) return absl::FailedPreconditionError(text);
+    line->warnings.push_back(text);
+    ignored->push_back(next);
+  }
+  return absl::OkStatus();
+}
+
 absl::Status ApplyEnvironment(const Environment& environment, const std::vector<Given>& given, CommandLine* line) {
   std::set<std::string> known = {"ETCD_UNSUPPORTED_ARCH", "ETCD_CLIENT_DEBUG", "ETCD_VERIFY"};
   std::set<std::string> applied;
@@ -208,9 +221,10 @@ absl::Status ApplyEnvironment(const Environment& environment, const std::vector<
       return absl::FailedPreconditionError(
           absl::StrCat("a start would ignore ", name, "; write ", EnvironmentName(meant)));
   }
-  const std::vector<std::string> variables = SettingLikeVariables(environment);
-  if (!applied.contains("archive-retention")) HoldRetention(FindMeantAs("archive-retention", variables), line);
-  return RefuseMisledStart(variables, /*overruled=*/{}, applied, line->config);
+  std::vector<std::string> ignored = SettingLikeVariables(environment);
+  KEEL_RETURN_IF_ERROR(NoteSwallowedFlags(given, &ignored, line));
+  if (!applied.contains("archive-retention")) HoldRetention(FindMeantAs("archive-retention", ignored), line);
+  return RefuseMisledStart(ignored, /*overruled=*/{}, applied, line->config);
 }
 
 // The configuration file that flag or environment names; empty: none.

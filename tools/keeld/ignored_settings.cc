@@ -19,10 +19,13 @@ struct Guide {
   const char* stem = nullptr;  // Any unknown key of a file that begins with this may be meant as it.
   bool is_etcds = false;       // Units for etcd have it beside a file, and rely on its being ignored.
 };
-constexpr Guide kGuides[] = {
-    {.name = "data-dir", .is_etcds = true},        {.name = "restore-from", .stem = "restor"},
-    {.name = "archive-dir", .stem = "archiv"},     {.name = "join"},
-    {.name = "initial-cluster", .is_etcds = true}, {.name = "initial-cluster-state", .is_etcds = true}};
+constexpr Guide kGuides[] = {{.name = "config-file", .is_etcds = true},
+                             {.name = "data-dir", .is_etcds = true},
+                             {.name = "restore-from", .stem = "restor"},
+                             {.name = "archive-dir", .stem = "archiv"},
+                             {.name = "join"},
+                             {.name = "initial-cluster", .is_etcds = true},
+                             {.name = "initial-cluster-state", .is_etcds = true}};
 
 // Returns the length of the prefix that settings have in the environment, or zero.
 size_t PrefixSize(const std::string& variable) {
@@ -35,15 +38,16 @@ size_t PrefixSize(const std::string& variable) {
 }  // namespace
 
 std::string SpelledAsFlag(const std::string& key) {
-  const std::string variable = absl::StrReplaceAll(absl::AsciiStrToUpper(absl::StripPrefix(key, "--")), {{"-", "_"}});
+  const std::string name = key.substr(key.rfind('.') + 1);  // A key may be in the wrong block.
+  const std::string variable = absl::StrReplaceAll(absl::AsciiStrToUpper(absl::StripPrefix(name, "--")), {{"-", "_"}});
   return absl::StrReplaceAll(absl::AsciiStrToLower(variable.substr(PrefixSize(variable))), {{"_", "-"}});
 }
 
 std::string RiskySettingNear(const std::string& key) {
-  const std::string spelled = SpelledAsFlag(key.substr(key.rfind('.') + 1));  // A key may be in the wrong block.
+  const std::string spelled = SpelledAsFlag(key);
   for (const char* const name :
        {"data-dir", "wal-dir", "archive-dir", "archive-command", "archive-retention", "archive-recipient",
-        "encryption-key-file", "initial-cluster", "initial-cluster-state", "join", "restore-from"}) {
+        "encryption-key-file", "initial-cluster", "initial-cluster-state", "join", "restore-from", "config-file"}) {
     // Two changes turn a short name into one of another meaning, such as "ssl-dir".
     const size_t errors_max = std::string_view(name).size() < 8 ? 1 : 2;
     if (TypingErrors(spelled, name) <= errors_max || spelled == absl::StrCat(name, "ectory") ||

@@ -129,6 +129,15 @@ TEST(ConfigFileTest, ATypoThatPutsDataAtRiskIsRefused) {
   std::remove(path.c_str());
 }
 
+TEST(ConfigFileTest, AnUnknownBlockHidesNoSettingButMayHoldAnAnchor) {
+  const auto error = [](const char* text) { return std::string(ParseConfigFile(text).status().message()); };
+  EXPECT_THAT(error("options: {drill: true}"), HasSubstr("write 'drill'"));
+  EXPECT_THAT(error("keel:\n  auth:\n    root-password-file: p"), HasSubstr("restricts access"));
+  EXPECT_EQ(error("tls: &tls {client-cert-auth: true}\npeer-transport-security: *tls"), "");
+  EXPECT_THAT(ParseConfigFile("shared: {dir: &dir d, other: 1}\ndata-dir: *dir").value().unknown_keys,
+              ElementsAre("shared", "shared.other"));
+}
+
 TEST(ConfigFileTest, ARetentionThatIsIgnoredRemovesNothing) {
   const std::string path = absl::StrCat(::testing::TempDir(), "keel-retention-", getpid(), ".yaml");
   const auto hours = [&path](const char* text, std::vector<std::string> args = {}, const Environment& variables = {}) {
@@ -136,8 +145,9 @@ TEST(ConfigFileTest, ARetentionThatIsIgnoredRemovesNothing) {
     args.push_back(*text != '\0' ? "--config-file=" + path : "--archive-dir=a");
     return absl::ToInt64Hours(ParseCommandLine(args, variables).value().config.archive_retention);
   };
-  for (const char* const text : {"archive-retension: 720h", "archive: {retention: 720h}", "archive-keep: 30",
-                                 "backup-retention: 720h", "archive-retention: 720h\narchive-retention: 1h"})
+  for (const char* const text :
+       {"archive-retension: 720h", "archive: {retention: 720h}", "archive-keep: 30", "backup-retention: 720h",
+        "backup: {archive-retention: 720h}", "archive-retention: 720h\narchive-retention: 1h"})
     EXPECT_EQ(hours(text), 0) << text;
   EXPECT_EQ(hours("name: n", {"--archive-retention=720h"}), 0);
   EXPECT_EQ(hours("name: n", {}, {{"ETCD_ARCHIVE_RETENTION", "720h"}}), 0);
@@ -171,10 +181,15 @@ TEST(ConfigFileTest, AnEmptyMemberDoesNotStartPastAnIgnoredSettingThatLeadsToIts
                                     {"peer-transport-security: {archive-dir: a}", "archive-dir"},
                                     {"restore: b", "restore-from"},
                                     {"joins: h", "join"},
+                                    {"cluster: {join: h}", "join"},
+                                    {"recovery: [{restore-from: b}]", "restore-from"},
                                     {"initial_cluster: n=http://h:1", "initial-cluster"},
                                     {"initial-cluster-stat: existing", "initial-cluster-state"}})
     EXPECT_THAT(error(text, {}), HasSubstr(absl::StrCat("write ", meant, " into"))) << text;
   EXPECT_THAT(error("name: n", {"--archive-dir=a"}), HasSubstr("--archive-dir would be ignored"));
+  EXPECT_THAT(error("", {}, {{"ETCD_CONFIGFILE", path}}), HasSubstr("write ETCD_CONFIG_FILE"));
+  EXPECT_THAT(error("", {"--wal-dir", "--initial-cluster-state=existing"}), HasSubstr("-state would be ignored"));
+  EXPECT_THAT(error("", {"--wal-dir", "--drill"}), HasSubstr("--wal-dir lacks a value"));
   EXPECT_THAT(error("", {}, {{"KEEL_JOIN", "h"}}), HasSubstr("write ETCD_JOIN"));
   EXPECT_THAT(std::string(ParseCommandLine({}, {{"ETCD_DATADIR", dir}}).status().message()),
               HasSubstr("write ETCD_DATA_DIR"));
