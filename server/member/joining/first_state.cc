@@ -12,8 +12,8 @@
 #include "server/member/start/archive_reach.h"
 #include "server/member/start/volume_note.h"
 #include "server/upkeep/archive/catalog.h"
-#include "server/upkeep/archive/contest.h"
 #include "server/upkeep/archive/file_facts.h"
+#include "server/upkeep/archive/succession.h"
 #include "storage/data_dir.h"
 
 namespace keel::server {
@@ -23,61 +23,6 @@ constexpr absl::Duration kAwaitedPieceMax = absl::Seconds(10);  // An outage las
 
 absl::StatusOr<archive::Catalog> ListArchive(const std::string& place, archive::Checked depth) {
   return archive::ScanArchive(place, [depth](const archive::FileName&) { return depth; });
-}
-
-absl::Time BeginOfHistory(const archive::History& history) {
-  absl::Time begin = absl::InfiniteFuture();
-  for (const archive::ArchiveFile& file : history.files) {
-    if (file.is_usable()) begin = std::min(begin, file.header.first.time);
-  }
-  return begin;
-}
-
-// Clients reconnect and write by themselves, so a key does not show that an empty start was meant. A day of use does.
-bool MayBeMistakenStart(const archive::History& history, const archive::History& other) {
-  if (&other == &history || HighestRevisionOf(other) <= 1) return false;
-  if (HighestRevisionOf(history) <= 1) return true;
-  const absl::Time begin = BeginOfHistory(history);
-  const auto is_empty = [](const archive::ArchiveFile* file) { return file->header.first.position.revision <= 1; };
-  return BeginOfHistory(other) < begin && std::ranges::any_of(UsableFilesOf(history), is_empty) &&
-         LastMomentOf(history).time < begin + archive::kContestedFor;
-}
-
-// A cluster that began while an older one still wrote is not its successor. It may be a rehearsal with the same flags.
-absl::Status CheckIsSuccessor(const archive::History& last, const archive::Catalog& catalog) {
-  const absl::Time begin = BeginOfHistory(last);
-  for (const archive::History& other : catalog.histories) {
-    if (BeginOfHistory(other) == absl::InfiniteFuture() && !other.is_cold()) {
-      return absl::FailedPreconditionError(
-          absl::StrCat("no file of the cluster ", archive::IdText(other.id),
-                       " can be read, and it may have written last; see `keelctl archive "
-                       "status`, and bring those files back, or move them away to give their writes up"));
-    }
-    // Clocks differ by a little. A cluster that has begun with all the other one's entries has lost none.
-    const archive::Moment end = LastMomentOf(other);
-    const bool continues = last.files.front().name.last_index >= other.files.back().name.last_index;
-    const bool overlaps =
-        BeginOfHistory(other) < begin && begin + (continues ? archive::kClockSkewMax : absl::ZeroDuration()) < end.time;
-    if (!overlaps && !archive::MayBeSuccessor(other, last)) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("the clusters ", archive::IdText(other.id), " and ", archive::IdText(last.id),
-                     overlaps ? " have written into the archive at the same time, or their clocks disagree"
-                              : " are in the archive, and the earlier one has a far higher revision, as after an empty "
-                                "start or with a wrong clock",
-                     "; choose one with `keelctl archive status`, restore one member "
-                     "with `keelctl restore --history`, and let the others join it"));
-  }
-  const archive::History* earlier = nullptr;
-  for (const archive::History& other : catalog.histories) {
-    if (!MayBeMistakenStart(last, other)) continue;
-    if (earlier == nullptr || HighestRevisionOf(other) > HighestRevisionOf(*earlier)) earlier = &other;
-  }
-  if (earlier == nullptr) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "the cluster ", archive::IdText(last.id), " has written last, but ",
-      HighestRevisionOf(last) <= 1 ? "has never had a key" : "has begun empty and has served for less than a day",
-      ", as after an empty start by mistake; restore one member with `keelctl restore --history=",
-      archive::IdText(earlier->id), "` or another id from `keelctl archive status`, and let the others join it"));
 }
 
 // The restored cluster would be a second one beside it, and would write into the same archive.
@@ -101,7 +46,8 @@ absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options, const Conf
   ArchiveRestoreOptions newest{.archive_dir = options.file, .selection = {.needs_consent = true}, .member = options};
   if (!catalog.histories.empty()) newest.selection.history = absl::StrCat(absl::Hex(LastInUse(catalog).id));
   if (catalog.histories.size() > 1) {
-    KEEL_RETURN_IF_ERROR(CheckIsSuccessor(LastInUse(catalog), catalog));
+    KEEL_RETURN_IF_ERROR(CheckIsLast(LastInUse(catalog), catalog));
+    if (!config.repeat_restore) KEEL_RETURN_IF_ERROR(CheckPassesOverNone(LastInUse(catalog), catalog));
     KEEL_LOG_WARN(
         "the archive holds several clusters, which `keelctl archive status` lists; taking the one that wrote last",
         {{"history", newest.selection.history}});

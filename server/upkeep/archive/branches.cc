@@ -234,7 +234,7 @@ std::optional<LossNote> FindUnaskedLoss(const FileList& kept, const KnownLog& lo
 // Fills in the history's `branches` and `contested_id`.
 void NoteBranches(const std::vector<History>& abandoned, absl::Time now, History* history) {
   const FileList kept = UsableFilesOf(*history);
-  const KnownLog log(PastBehind(LastOf(kept), kept));
+  const KnownLog log(LastPastOf(*history));
   const bool is_ahead = EndTime(LastOf(kept)) > now + kClockSkewMax;
   std::set<uint64_t> listed = IdsOf(kept);
   for (const History& side : abandoned | std::views::reverse) {
@@ -263,6 +263,11 @@ uint64_t BranchIdOf(const ArchiveFile& file) { return file.name.directory_id ^ f
 
 uint64_t IdOfKeptBranch(const History& history) {
   return BranchIdOf(*std::ranges::max(UsableFilesOf(history), {}, EndIndex));
+}
+
+joining::Past LastPastOf(const History& history) {
+  const FileList files = UsableFilesOf(history);
+  return files.empty() ? joining::Past() : PastBehind(LastOf(files), files);
 }
 
 std::set<uint64_t> IdsOf(const FileList& files) {

@@ -2,6 +2,7 @@
 
 #include <set>
 #include "absl/time/clock.h"
+#include "proto/joining.pb.h"
 #include "server/upkeep/archive/file_facts.h"
 
 namespace keel::server::archive {
@@ -21,6 +22,9 @@ std::set<uint64_t> IdsOf(const FileList& files);
 // Returns the id of this very branch of a separated history. The history's own id follows the one that serves last.
 // REQUIRES: it has a usable file.
 uint64_t IdOfKeptBranch(const History& history);
+
+// Returns what the process that has written last has said about its log, or an empty past.
+joining::Past LastPastOf(const History& history);
 
 // A fork lies somewhere within the piece in which a member has gone on. Other members' files that end within that piece
 // may be of either branch, and their headers cannot show which. This takes them out, since that piece has their range.

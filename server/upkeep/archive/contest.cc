@@ -62,18 +62,6 @@ absl::Duration FindClockLead(FileList ours, FileList theirs) {
   return lead;
 }
 
-bool MayBeSuccessor(const History& other, const History& last) {
-  const FileList theirs = UsableFilesOf(other);
-  const FileList ours = UsableFilesOf(last);
-  if (theirs.empty() || ours.empty()) return false;
-  const ArchiveFile* const end = std::ranges::max(ours, {}, EndTime);
-  const absl::Time ended = EndTime(std::ranges::max(theirs, {}, EndTime));
-  const int64_t lead = EndRevision(std::ranges::max(theirs, {}, EndRevision)) - EndRevision(end);
-  const absl::Time began = std::max(ended, EndTime(std::ranges::min(ours, {}, EndTime)));
-  return lead >= kSkippedRevisionsMin && EndTime(end) < began + kContestedFor &&
-         !HasPausedFor(ours, EndTime(std::ranges::min(theirs, {}, EndTime)), ended);
-}
-
 int64_t FindSuccessorOf(const Catalog& catalog, uint64_t directory_id, uint64_t given_up_id, int64_t revision,
                         absl::Time served, absl::Time now) {
   for (const History& history : catalog.histories) {

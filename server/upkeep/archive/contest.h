@@ -18,10 +18,6 @@ bool HasCaughtUpWith(const History& history, const History& branch);
 // once, or the clocks disagree. A side that has gone on alone for a day is beyond doubt. It does no I/O.
 bool IsContested(const History& history, const History& branch);
 
-// Returns true if the cluster `other` may have been restored from the one that seems to have written `last`. It has
-// skipped beyond that one's revisions, so only the clocks say that it is the earlier one.
-bool MayBeSuccessor(const History& other, const History& last);
-
 // Returns the highest revision of a recovery or of another cluster with data that has begun after the side of this
 // directory last served, or zero. That side has been up at `served`, and has reached `revision`. A history that ends
 // after `now` has had a wrong clock, and shows nothing. Neither does another cluster with the directory `given_up_id`,

@@ -106,4 +106,15 @@ std::optional<LostSide> FindSideOfLoss(const Catalog& catalog, const LossNote& n
   return FindBranchThatEndsAt(catalog, note.archived_by);
 }
 
+bool HasRegained(const History& history, const Catalog& catalog, const LossNote& note) {
+  const ArchiveFile* end = nullptr;
+  for (const History& each : catalog.histories) {
+    for (const ArchiveFile* const file : UsableFilesOf(each)) {
+      if (file->header.writer_process == note.process && (end == nullptr || EndIndex(file) > EndIndex(end))) end = file;
+    }
+  }
+  return note.process != 0 && end != nullptr && EndRevision(end) >= note.revision &&
+         HasEndOf(LastPastOf(history).ancestry(), end->header);
+}
+
 }  // namespace keel::server::archive

@@ -18,4 +18,7 @@ struct LostSide {
 // Returns nullopt if the catalog has neither the note's process nor its branch.
 std::optional<LostSide> FindSideOfLoss(const Catalog& catalog, const LossNote& note);
 
+// Returns true if the log of the separated `history` has the note's writes, because their members have come back.
+bool HasRegained(const History& history, const Catalog& catalog, const LossNote& note);
+
 }  // namespace keel::server::archive

@@ -59,7 +59,8 @@ absl::Status CheckHasNoOpenLoss(const History& history, const Catalog& catalog) 
   // A restored cluster can have the id of an earlier one, which may be the very one that a note is about.
   if (&history == &LastInUse(catalog) && !UsableFilesOf(history).empty()) {
     for (const LossNote& note : OpenLosses(catalog.losses) | std::views::reverse) {
-      if (note.cluster_id == history.cluster_id) return refusal(note, "--archived-by " + TimeText(note.archived_by));
+      if (note.cluster_id == history.cluster_id && !HasRegained(history, catalog, note))
+        return refusal(note, "--archived-by " + TimeText(note.archived_by));
     }
   }
   for (const Branch& branch : history.branches | std::views::reverse) {

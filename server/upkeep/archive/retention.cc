@@ -212,7 +212,7 @@ absl::Status PruneHistory(const Location& dir, const RetentionRule& rule, Histor
   return absl::OkStatus();
 }
 
-joining::Past LastPastOf(const History& history, uint64_t directory_id) {
+joining::Past LastPastOfDirectory(const History& history, uint64_t directory_id) {
   const auto last = std::find_if(history.files.rbegin(), history.files.rend(), [directory_id](const ArchiveFile& file) {
     return file.name.directory_id == directory_id && file.is_usable() && !file.header.past.empty();
   });
@@ -249,15 +249,18 @@ absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rul
   return pruned;
 }
 
+absl::Status NoteLostBranches(const Location& dir, absl::Time now, Catalog* catalog) {
+  Catalog separated{.histories = catalog->histories};
+  SeparateBranches(&separated, now);
+  for (const History& history : separated.histories)
+    KEEL_RETURN_IF_ERROR(NoteLosses(dir, history.branches, &catalog->losses));
+  return absl::OkStatus();
+}
+
 absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by, absl::Time now) {
   KEEL_ASSIGN_OR_RETURN(Catalog catalog, ScanArchive(dir, [](const FileName&) { return Checked::kHeader; }));
   KEEL_RETURN_IF_ERROR(CheckNoOpenLoss(catalog.losses));
-  // No member may have looked at these files yet, and none does with --archive-command.
-  for (const History& history : catalog.histories) {
-    Catalog separated{.histories = {history}};
-    SeparateBranches(&separated, now);
-    KEEL_RETURN_IF_ERROR(NoteLosses(dir, separated.histories.back().branches, &catalog.losses));
-  }
+  KEEL_RETURN_IF_ERROR(NoteLostBranches(dir, now, &catalog));
   KEEL_RETURN_IF_ERROR(CheckNoOpenLoss(catalog.losses));
   Pruned pruned;
   for (History& history : catalog.histories) {
@@ -268,7 +271,7 @@ absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by, 
     RetentionRule rule{.origin = newest->header.origin, .taken_by = taken_by, .now = now};
     for (const uint64_t member : newest->header.origin.member_directories) {
       rule.origin.directory_id = member;
-      rule.past = LastPastOf(history, member);
+      rule.past = LastPastOfDirectory(history, member);
       KEEL_RETURN_IF_ERROR(PruneHistory(dir, rule, &history, &catalog.losses, &pruned));
       KEEL_RETURN_IF_ERROR(CheckNoOpenLoss(catalog.losses));
     }

@@ -47,8 +47,12 @@ struct Pruned {
 // if the member's log lacks an entry of the files before the base that stays.
 absl::StatusOr<Pruned> PruneMember(const Location& dir, const RetentionRule& rule);
 
+// Leaves a note of each branch that has lost writes without the operator's consent, and adds it to the catalog. No
+// member may have looked at these files yet, and none does with --archive-command.
+absl::Status NoteLostBranches(const Location& dir, absl::Time now, Catalog* catalog);
+
 // Removes, for every member, the files that precede its newest base snapshot taken by `taken_by`. Returns their number.
-// It also notes the branches that were abandoned without a recovery, and refuses while any loss awaits the operator.
+// It first notes the lost branches, and refuses while any loss awaits the operator.
 absl::StatusOr<uint64_t> PruneArchive(const Location& dir, absl::Time taken_by, absl::Time now);
 
 }  // namespace keel::server::archive

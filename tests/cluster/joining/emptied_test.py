@@ -159,7 +159,7 @@ class ArchivesTest(OutageCase):
         a.stop()
         lose(a)
         restart(a, "--form-empty=false", "--restore-from=archive")
-        self.says(a, "has begun empty")
+        self.says(a, "has served for less than a day")
         branch = re.findall(r"--history=\w+", a.log())[-1]
         (restored,) = self.static(1)
         must(KEELCTL, "restore", "--from=archive", branch, *restore_flags(restored))

@@ -657,9 +657,46 @@ class PartlyArchivingTest(ArchiveCase):
         (restored,) = self.members(1, "--restore-from=archive", size=1)
         restored.launch()
         self.says(restored, f"lacks writes at revision {reached},")
-        self.assertNotEqual(run(*PRUNE).returncode, 0)
         must(KEELCTL, "archive", "accept-loss", "archive")
         self.assertTrue(self.has(restored, "new"))
+
+    def test_restore_from_takes_neither_a_rehearsal_nor_an_old_directory_unasked(self):
+        for is_rehearsal in True, False:
+            (a,) = self.launch(*self.static(1, *by_command()))
+            self.archive(a, "early")
+            self.archive(a, "kept")
+            a.stop()
+            (b,) = self.static(1, f"--archive-command={a.settings['archive-command']}", FLAGS[1])
+            must(KEELCTL, "restore", "--from=archive", "--advance-revision", *["--to-revision=2"] * is_rehearsal, *restore_flags(b))
+            self.archive(*self.launch(b), "new")
+            b.stop()
+            if not is_rehearsal:
+                self.archive(*self.launch(a), "session")
+                a.stop()
+            (restored,) = self.members(1, "--restore-from=archive", size=1, first=int(is_rehearsal))
+            restored.launch()
+            self.says(restored, "has served for less than a day")
+            restored.stop()
+            advised = re.findall(r"--history=\w+", restored.log())[-1]
+            self.assertEqual(self.restored_keys(advised), ["early", "kept"] + ["new"] * (not is_rehearsal))
+            restored.set("--repeat-restore")
+            self.assertTrue(self.has(*self.launch(restored), "new" if is_rehearsal else "session"))
+
+    def test_a_note_stops_no_restore_once_the_members_with_its_writes_are_back(self):
+        (a,) = self.launch(*self.static(1, *by_command()))
+        self.archive(a, "early")
+        copy(a)
+        self.archive(a, "kept", 5)
+        a.stop()
+        self.launch(*without_notes(a))
+        self.wait(lambda: "abandoned" in run(KEELCTL, "archive", "status", "archive").text)
+        a.stop()
+        self.assertIn("lacks writes", run(*PRUNE).text)
+        remove_note(a.name + ".copy")
+        a.set(f"--data-dir={a.name}")
+        self.archive(*self.launch(a), "new")
+        a.stop()
+        self.assertEqual(self.restored_keys(), ["early", "kept", "new"])
 
     def test_a_restore_does_not_follow_an_idle_copy_unasked(self):
         (a,) = self.launch(*self.static(1, *by_command()))

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "base/log.h"
+#include "base/status_macros.h"
 #include "server/member/restore/archive_restore.h"
 #include "server/member/restore/member_log.h"
 #include "server/upkeep/archive/branches.h"
@@ -220,9 +221,18 @@ Outcome RunArchivePrune(Context& context, const ArchiveFlags& flags) {
   return Outcome::Ok();
 }
 
+// A restore also refuses a loss that no member has noted.
+absl::StatusOr<std::vector<server::archive::LossNote>> AcceptUnnotedLoss(const server::archive::Location& dir) {
+  KEEL_ASSIGN_OR_RETURN(server::archive::Catalog catalog,
+                        ScanArchive(dir, [](const auto&) { return server::archive::Checked::kHeader; }));
+  KEEL_RETURN_IF_ERROR(NoteLostBranches(dir, absl::Now(), &catalog));
+  return AcceptLastLoss(dir);
+}
+
 Outcome RunArchiveAcceptLoss(Context& context, const ArchiveFlags& flags) {
   if (Outcome refused = flags.CheckDir(); refused.code != kExitOk) return refused;
-  const auto notes = server::archive::AcceptLastLoss(flags.archive());
+  auto notes = server::archive::AcceptLastLoss(flags.archive());
+  if (notes.ok() && notes->empty()) notes = AcceptUnnotedLoss(flags.archive());
   if (!notes.ok()) return Outcome::Of(notes.status());
   if (notes->empty()) {
     return {kExitError, absl::StrCat("no loss in ", flags.archive(),
