@@ -176,10 +176,12 @@ void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
   };
   if (const auto archivist = std::ranges::find_if(archivists, has_successor); archivist != archivists.end()) {
     absl::StrAppend(&way->advice,
-                    "look for a cluster that has taken over on other hosts, and if it runs or can be started, disable "
+                    "look for members that are merely cut off, and for a cluster that has taken over on other hosts; "
+                    "if that runs or can be started, disable "
                     "these members. Otherwise restore the --archive-dir of ",
                     (*archivist)->name(), " ", kRestoreSection,
-                    ", which has later writes of another cluster or branch. That loses the writes which those lack, as "
+                    ", which has later writes of other members, or of another cluster or branch. That loses the writes "
+                    "which those lack, as "
                     "after the restore of an early backup. Only if `keelctl archive status` shows that you do not "
                     "want that cluster or branch, ");
   }

@@ -1,6 +1,7 @@
 #include "server/cluster/joining/join_peers.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 #include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
@@ -259,6 +260,11 @@ Survey JoinPeers::AskEverybody(const joining::Request& request, std::set<std::st
   }
   Results results = seeker != nullptr ? CallAndSeek(urls, request, *seeker) : Call(urls, request);
   for (size_t i = 0; i < resolved.size(); ++i) NoteSilence(options_.addresses[i], resolved[i], results, &survey);
+  seeds_.clear();
+  for (const Url& url : resolved | std::views::join) {
+    if (const auto& seed = results.at(url.ToString()); seed.ok())
+      seeds_.push_back({seed->cluster_id(), seed->member_id(), seed->has_leader()});
+  }
   results.merge(Call(Mentioned(results), request));
   AskOlderVersions(request, &results);
   // A connection that has failed may have stalled, so it is not used again.

@@ -43,6 +43,14 @@ class JoinPeers {
   enum class Haste : uint8_t { kPatient, kQuick };
   Survey Ask(const Applicant::Round& round, const std::set<std::string>& known, Haste haste = Haste::kPatient,
              const joining::Standing* seeker = nullptr);
+  // Returns the processes that have answered the last survey at the addresses of --join. This one may be among them.
+  // It must not run beside Ask().
+  struct Seed {
+    uint64_t cluster_id = 0;
+    uint64_t member_id = 0;
+    bool has_leader = false;
+  };
+  const std::vector<Seed>& seeds() const { return seeds_; }
   using Results = std::map<std::string, absl::StatusOr<joining::Standing>>;  // By URL.
   // Asks at each URL without saying who calls, and calls nobody whom the answers mention.
   Results LookAt(const std::set<std::string>& urls);
@@ -74,6 +82,7 @@ class JoinPeers {
   std::unique_ptr<ClientIo> io_;
   std::map<std::string, std::unique_ptr<RpcChannel>> channels_;  // By URL.
   std::map<uint64_t, std::string> found_at_;  // The URL at which each process answered the last survey.
+  std::vector<Seed> seeds_;
   PeerCalls calls_;
   absl::Mutex mu_;
   std::map<std::string, absl::Time> callers_ ABSL_GUARDED_BY(mu_);  // When each URL's process last called.

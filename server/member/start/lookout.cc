@@ -32,7 +32,8 @@ Lookout::Lookout(const Config* config, const PeerTls& tls, const Bootstrapped* d
       data_(*data),
       end_(std::move(end)),
       inquiry_(config, tls),
-      lender_(config->data_dir + "/log", [this] { return is_running_ ? DescribeData() : joining::Standing(); }) {}
+      lender_(config->data_dir + "/log", [this] { return is_running_ ? DescribeData() : joining::Standing(); }),
+      seed_watch_(kPatienceTimeouts * absl::Milliseconds(config->election_ms)) {}
 
 void Lookout::AddTo(RpcMethods* methods, const PeerCallObserver& on_grant) {
   inquiry_.peers().AddTo(methods, std::bind_front(&Lookout::Serve, this), on_grant);
@@ -68,6 +69,10 @@ void Lookout::Start(Parts parts) {
                     absl::MutexLock lock(&mu_);
                     return second_leader_.empty() ? Metrics::Labels() : Metrics::Labels{{"url", second_leader_}};
                   });
+  metrics.AddInfo("keel_join_astray_info",
+                  "1 while the --join of this leader leads to no member. The label cluster has the ID of another "
+                  "cluster that serves there, or none.",
+                  [this] { return seed_watch_.labels(); });
   metrics.AddSeries({.name = "keel_member_drills",
                      .help = "1 if this member runs with --drill, so that its writes end with the process.",
                      .value = [this] { return config_.drill ? 1 : 0; }});
@@ -207,6 +212,13 @@ absl::Duration Lookout::Step() {
     noted_at_ = now;
     NoteProgress(config_, data_.identity, *data_.store, data_.ancestry->Get());
   }
+  seed_watch_.Observe(
+      {.leads = !config_.join.empty() && parts_.member->node->leader().value() == data_.identity.member_id,
+       .cluster_id = data_.identity.cluster_id,
+       .members = data_.store->members(),
+       .misses_member = MissesMember(),
+       .seeds = inquiry_.peers().seeds()},
+      now);
   if (now >= next_look_at_former_urls_) {
     next_look_at_former_urls_ = now + kFormerUrlsInterval;
     LookForSecondLeader();
@@ -268,16 +280,12 @@ absl::Duration Lookout::Step() {
 }
 
 absl::Duration Lookout::SurveyInterval() const {
-  if (parts_.repairer->awaits_turn()) return absl::ZeroDuration();
+  if (parts_.repairer->awaits_turn() || seed_watch_.is_astray()) return absl::ZeroDuration();
   if (has_refused_ || rivalled_since_ != absl::InfiniteFuture() || parts_.repairer->NeedsDonor() ||
       SeeksLeaderProcess())
     return 2 * kLookoutPoll;
-  const raft::Membership membership = parts_.member->node->status().core.membership;
   // Only its feeder may have the marks that an absent observer will be compared with.
-  for (const auto* const ids : {&membership.voters, &membership.learners, &membership.observers}) {
-    if (std::ranges::any_of(*ids, [this](raft::MemberId id) { return !IsConnected(id.value()); }))
-      return kSurveyIntervalForRivals;
-  }
+  if (MissesMember()) return kSurveyIntervalForRivals;
   if (parts_.network->connected() > 0) return absl::InfiniteDuration();
   // After a recovery, the members that were given up may serve on, and do not call one that they have removed or that
   // has moved.
@@ -293,6 +301,14 @@ bool Lookout::SeeksLeaderProcess() const {
 bool Lookout::IsConnected(uint64_t member_id) const {
   return member_id == data_.identity.member_id ||
          parts_.network->connected_since(raft::MemberId(member_id)) != absl::InfiniteFuture();
+}
+
+bool Lookout::MissesMember() const {
+  const raft::Membership membership = parts_.member->node->status().core.membership;
+  for (const auto* const ids : {&membership.voters, &membership.learners, &membership.observers}) {
+    if (std::ranges::any_of(*ids, [this](raft::MemberId id) { return !IsConnected(id.value()); })) return true;
+  }
+  return false;
 }
 
 uint64_t Lookout::RefusedId() const {

@@ -17,6 +17,7 @@
 #include "server/member/start/inquiry.h"
 #include "server/member/start/refused_member.h"
 #include "server/member/start/rollback_keeper.h"
+#include "server/member/start/seed_watch.h"
 
 namespace keel::server {
 
@@ -61,6 +62,7 @@ class Lookout {
   // Returns true if the member needs a survey to name its leader in archive files, as an observer does.
   bool SeeksLeaderProcess() const;
   bool IsConnected(uint64_t member_id) const;
+  bool MissesMember() const;
   uint64_t RefusedId() const;
   // Returns true if this member's flags would let it found a second cluster alone, should it lose its directory.
   bool CouldFoundAlone() const;
@@ -83,6 +85,7 @@ class Lookout {
   Inquiry inquiry_;
   StateDonor donor_;
   EntryLender lender_;
+  SeedWatch seed_watch_;
   Parts parts_;  // It is set before `is_running_`.
   std::atomic<bool> is_running_{false};
   // Standing.serves_since is the time of the job's last step before the member served, because a pause may delay the

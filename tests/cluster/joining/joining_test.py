@@ -5,7 +5,7 @@ import json
 import os
 import re
 
-from harness import KEELCTL, KEELD, must, read, run, write
+from harness import KEELCTL, KEELD, must, read, remove_note, run, write
 from members import JoinCase, SECRET, copy_tree, listed, lose
 
 
@@ -68,6 +68,32 @@ class HealingTest(JoinCase):
         self.launch(d)
         lose(c)
         self.wait(lambda: set(listed(a)) == {"n9", "n10", "n12"} and voters(a) == 3)
+
+    def test_empty_members_at_all_addresses_of_join_find_the_cluster_that_has_replaced_them(self):
+        seed, b, c, d = self.members(4, "--remove-dead-after=2s", "--stabilization-time=1s", size=1)
+        self.launch(seed)
+        seed.do("cluster", "resize", "3")
+        self.launch(b, c)
+        self.launch(d)
+        self.wait(lambda: voters(b) == 3)
+        seed.do("put", "kept", "yes")
+
+        def lose_seed():
+            lose(seed)
+            remove_note(seed.name)
+            self.wait(lambda: seed.settings["name"] not in listed(b) and "leads to no member" in b.ctl("doctor").text)
+
+        lose_seed()
+        self.assertEqual(self.launch(seed)[0].do("get", "kept"), "kept\nyes\n")
+        self.wait(lambda: "leads to no member" not in b.ctl("doctor").text)
+
+        lose_seed()
+        for member in b, c, d:
+            member.pause()
+        self.launch(seed)
+        for member in b, c, d:
+            member.resume()
+        self.wait(lambda: "leads only to the cluster" in b.ctl("doctor").text)
 
     def test_a_replacement_by_hand_holds_no_feature_back_and_joins(self):
         a, _, c = self.launch(*self.members(3))

@@ -43,8 +43,10 @@ void ExamineSize(const ClusterFacts& facts, size_t voters, std::vector<Finding>*
          voters < size
              ? "a new member votes once it has been healthy for --stabilization-time. If too few run, start more "
                "members with the same flags, and see their logs; or run `keelctl cluster resize`"
-             : "it keeps the lowest names, and removes one member at a time while a majority of the others is healthy. "
-               "Bring absent members back, or run `keelctl member remove` for those that are gone"});
+             : "it keeps the lowest names, but none that has been away for --remove-dead-after, and removes one member "
+               "at "
+               "a time while a majority of the others is healthy. Mend what the other findings say about those, bring "
+               "absent members back, or run `keelctl member remove` for those that are gone"});
   }
 }
 
@@ -286,7 +288,8 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
              " has found writes in its archive that this cluster lacks, to keys, users or leases at their revision ",
              lost["revision"], ", so no file expires"),
          absl::StrCat(
-             "to keep them, which loses the writes that only this cluster has, stop the clients, save a snapshot, and "
+             "if a rehearsal or a restore by mistake has made them, give them up. To keep them, which loses the writes "
+             "that only this cluster has, stop the clients, save a snapshot, and "
              "run `keelctl restore --advance-revision` with --archived-by=",
              lost["archived_by"],
              " and no --history; to give them up, restart the clients that hold locks or watches; in both cases end "
@@ -297,8 +300,10 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
     findings.push_back(
         {Severity::kWarning, "archive",
          absl::StrCat("no file expires in the archive of ", Named(member), ", because a member has noted lost writes"),
-         "`keelctl archive status` shows the time for `keelctl restore --archived-by`; once you have restored those "
-         "writes, or if you do not need them, run `keelctl archive accept-loss` on that --archive-dir; this finding "
+         "if the cluster still lacks them, `keelctl archive status` shows the time for `keelctl restore "
+         "--archived-by`; "
+         "once you have restored those writes or brought their members back, or if you do not need them, run `keelctl "
+         "archive accept-loss` on that --archive-dir; this finding "
          "ends up to 30 s later (docs/outage.md, \"Older copies\")"});
   }
   for (const MemberFacts& member : facts.members) {
@@ -310,6 +315,23 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
                       ", a former address of a member; each side takes writes that the other lacks"),
          "find out which side your clients use, because this one may be a copy. Back up the side that they do not use, "
          "then stop and disable its members (docs/outage.md, \"Two sides\"); this finding ends up to 30 s later"});
+  }
+  for (const MemberFacts& member : facts.members) {
+    const std::string other = InfoOf(member, "keel_join_astray_info")["cluster"];
+    if (other == "none") {
+      findings.push_back({Severity::kWarning, "join",
+                          absl::StrCat("the --join of ", Named(member),
+                                       " leads to no member, so empty members at its addresses could form a second "
+                                       "cluster while they are cut off from this one"),
+                          "add the addresses of today's members to --join, on all hosts and in their images"});
+    } else if (!other.empty()) {
+      findings.push_back(
+          {Severity::kProblem, "clusters",
+           absl::StrCat("the --join of ", Named(member), " leads only to the cluster ", other,
+                        ", whose clients take writes that this one lacks"),
+           "if that cluster has formed by mistake, back it up, stop its members, and start them empty with a --join "
+           "that names today's members; otherwise correct --join here"});
+    }
   }
   if (const std::string id = RefusedMemberOf(facts); !id.empty()) {
     findings.push_back(
