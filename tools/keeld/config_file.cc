@@ -8,9 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "base/did_you_mean.h"
 #include "base/small_file.h"
 #include "base/status_macros.h"
 #include "base/string_view.h"
@@ -98,13 +96,9 @@ absl::StatusOr<std::string> DurationText(const Flag& flag, const std::string& ke
 
 // An unknown key is only a warning, as in etcd, unless it is a slip in a setting that keeps callers out.
 absl::Status RefuseMistypedRestriction(const YamlNode& key) {
-  const std::vector<std::string> meant =
-      NearestWords(absl::StrReplaceAll(absl::AsciiStrToLower(key.text), {{"_", "-"}}),
-                   {"trusted-ca-file", "client-cert-auth", "allowed-cn", "allowed-hostname", "host-whitelist",
-                    "peer-trusted-ca-file", "peer-client-cert-auth", "peer-cert-allowed-cn", "client-crl-file",
-                    "certs-dir", "join-secret-file", "root-password-file"});
+  const std::string meant = RestrictionNear(key.text);
   if (meant.empty()) return absl::OkStatus();
-  return ErrorAtLine(key.line, absl::StrCat("'", key.text, "' is no setting in this place, but resembles '", meant[0],
+  return ErrorAtLine(key.line, absl::StrCat("'", key.text, "' is no setting in this place, but resembles '", meant,
                                             "', which restricts access; correct, move or remove it"));
 }
 

@@ -173,8 +173,11 @@ absl::Status NoteSwallowedFlags(const std::vector<Given>& given, std::vector<std
   for (const Given& each : given) {
     const std::string next = each.value.substr(0, each.value.find('='));
     if (!next.starts_with("--") || FindFlag(next.substr(2)) == nullptr) continue;
-    const std::string text = absl::StrCat("--", each.written, " lacks a value, and takes ", next, " for it");
-    if (line->action == CommandLine::Action::kCheck || IsMeantAsDrill(next)) return absl::FailedPreconditionError(text);
+    const std::string text = absl::StrCat("--", each.written, " lacks a value, and takes ", next,
+                                          " for it; add the value, or remove the flag");
+    const bool protects = IsMeantAsDrill(next) || !RestrictionNear(next.substr(2)).empty();
+    if (protects || line->action == CommandLine::Action::kCheck || IsEmptyMember(line->config))
+      return absl::FailedPreconditionError(text);
     line->warnings.push_back(text);
     ignored->push_back(next);
   }

@@ -13,10 +13,23 @@
 namespace keel::keeld {
 namespace {
 
+constexpr std::string_view kRiskySettings[] = {"data-dir",
+                                               "wal-dir",
+                                               "archive-dir",
+                                               "archive-command",
+                                               "archive-retention",
+                                               "archive-recipient",
+                                               "encryption-key-file",
+                                               "initial-cluster",
+                                               "initial-cluster-state",
+                                               "join",
+                                               "restore-from",
+                                               "config-file"};
+
 // A setting without which an empty member may found a cluster beside the data of its own.
 struct Guide {
   const char* name;
-  const char* stem = nullptr;  // Any unknown key of a file that begins with this may be meant as it.
+  const char* stem = nullptr;  // Any unknown key at the top of a file that begins with this may be meant as it.
   bool is_etcds = false;       // Units for etcd have it beside a file, and rely on its being ignored.
 };
 constexpr Guide kGuides[] = {{.name = "config-file", .is_etcds = true},
@@ -44,17 +57,25 @@ std::string SpelledAsFlag(const std::string& key) {
 }
 
 std::string RiskySettingNear(const std::string& key) {
-  const std::string spelled = SpelledAsFlag(key);
-  for (const char* const name :
-       {"data-dir", "wal-dir", "archive-dir", "archive-command", "archive-retention", "archive-recipient",
-        "encryption-key-file", "initial-cluster", "initial-cluster-state", "join", "restore-from", "config-file"}) {
-    // Two changes turn a short name into one of another meaning, such as "ssl-dir".
-    const size_t errors_max = std::string_view(name).size() < 8 ? 1 : 2;
-    if (TypingErrors(spelled, name) <= errors_max || spelled == absl::StrCat(name, "ectory") ||
-        spelled + "-file" == name)
-      return name;
+  // A name may also have been split into a block and a key.
+  for (const std::string& spelled : {SpelledAsFlag(key), SpelledAsFlag(absl::StrReplaceAll(key, {{".", "-"}}))}) {
+    if (spelled == "encryption-key") return "encryption-key-file";
+    for (const std::string_view name : kRiskySettings) {
+      // Two changes turn a short name into one of another meaning, such as "ssl-dir".
+      if (TypingErrors(spelled, name) <= (name.size() < 8 ? 1U : 2U) || spelled == std::string(name) + "ectory")
+        return std::string(name);
+    }
   }
   return "";
+}
+
+std::string RestrictionNear(const std::string& key) {
+  const std::vector<std::string> meant =
+      NearestWords(absl::StrReplaceAll(absl::AsciiStrToLower(key), {{"_", "-"}}),
+                   {"trusted-ca-file", "client-cert-auth", "allowed-cn", "allowed-hostname", "host-whitelist",
+                    "peer-trusted-ca-file", "peer-client-cert-auth", "peer-cert-allowed-cn", "client-crl-file",
+                    "certs-dir", "join-secret-file", "root-password-file"});
+  return meant.empty() ? "" : meant[0];
 }
 
 std::string FindMeantAs(const char* setting, const std::vector<std::string>& names) {
@@ -92,24 +113,28 @@ void HoldRetention(const std::string& ignored, CommandLine* line) {
       " may be meant as its retention, and is ignored; set archive-retention once, in the file if there is one"));
 }
 
-absl::Status RefuseMisledStart(const std::vector<std::string>& unknown, const std::vector<std::string>& overruled,
-                               const std::set<std::string>& given, server::Config config) {
+bool IsEmptyMember(server::Config config) {
   config.SetDefaultDataDir();
+  return !storage::DataDir::HasIdentity(config.data_dir).value_or(true);
+}
+
+absl::Status RefuseMisledStart(const std::vector<std::string>& unknown, const std::vector<std::string>& overruled,
+                               const std::set<std::string>& given, const server::Config& config) {
   for (const Guide& guide : kGuides) {
     if (given.contains(guide.name)) continue;
     std::string meant = FindMeantAs(guide.name, unknown);
     if (meant.empty() && !guide.is_etcds) meant = FindMeantAs(guide.name, overruled);
     // Only keeld reads its file, but scripts have variables of their own.
     for (const std::string& key : unknown) {
-      if (!config.settings_file.empty() && guide.stem != nullptr && SpelledAsFlag(key).starts_with(guide.stem) &&
-          RiskySettingNear(key).empty())
+      if (!config.settings_file.empty() && guide.stem != nullptr && !key.contains('.') &&
+          SpelledAsFlag(key).starts_with(guide.stem) && RiskySettingNear(key).empty())
         meant = key;
     }
-    if (meant.empty() || storage::DataDir::HasIdentity(config.data_dir).value_or(true)) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the data directory ", config.data_dir, " is empty, and ", meant, " would be ignored; remove it, or write ",
-        config.settings_file.empty() ? EnvironmentName(guide.name)
-                                     : absl::StrCat(guide.name, " into ", config.settings_file)));
+    if (meant.empty() || !IsEmptyMember(config)) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("the data directory is empty, and ", meant, " would be ignored; remove it, or write ",
+                     config.settings_file.empty() ? EnvironmentName(guide.name)
+                                                  : absl::StrCat(guide.name, " into ", config.settings_file)));
   }
   return absl::OkStatus();
 }

@@ -18,6 +18,9 @@ std::string SpelledAsFlag(const std::string& key);
 // the name may be one of another version of etcd.
 std::string RiskySettingNear(const std::string& key);
 
+// Does the same for the settings that keep callers out.
+std::string RestrictionNear(const std::string& key);
+
 // Returns the first of the keys, flags or variables that may be meant as the risky `setting`, or an empty string.
 std::string FindMeantAs(const char* setting, const std::vector<std::string>& names);
 
@@ -33,10 +36,12 @@ absl::Status RefuseMistypedDrillVariable(const Environment& environment, const s
 // Makes the archive keep all its files, unless `ignored` is empty.
 void HoldRetention(const std::string& ignored, CommandLine* line);
 
+bool IsEmptyMember(server::Config config);
+
 // Fails if the member is empty, and would ignore a setting that says where its data or its cluster is. `unknown` has
 // keys or variables that are no settings, and `overruled` the flags and variables beside a settings file. `given` has
 // the settings that take effect.
 absl::Status RefuseMisledStart(const std::vector<std::string>& unknown, const std::vector<std::string>& overruled,
-                               const std::set<std::string>& given, server::Config config);
+                               const std::set<std::string>& given, const server::Config& config);
 
 }  // namespace keel::keeld

@@ -188,8 +188,9 @@ TEST(ConfigFileTest, AnEmptyMemberDoesNotStartPastAnIgnoredSettingThatLeadsToIts
     EXPECT_THAT(error(text, {}), HasSubstr(absl::StrCat("write ", meant, " into"))) << text;
   EXPECT_THAT(error("name: n", {"--archive-dir=a"}), HasSubstr("--archive-dir would be ignored"));
   EXPECT_THAT(error("", {}, {{"ETCD_CONFIGFILE", path}}), HasSubstr("write ETCD_CONFIG_FILE"));
-  EXPECT_THAT(error("", {"--wal-dir", "--initial-cluster-state=existing"}), HasSubstr("-state would be ignored"));
-  EXPECT_THAT(error("", {"--wal-dir", "--drill"}), HasSubstr("--wal-dir lacks a value"));
+  EXPECT_THAT(error("", {"--wal-dir", "--initial-cluster-state=existing"}), HasSubstr("--wal-dir lacks a value"));
+  EXPECT_THAT(error("initial: {cluster-state: existing}", {}), HasSubstr("write initial-cluster-state"));
+  EXPECT_EQ(error("metadata: {owner: ops}\nbackup: {restore: false}", {}), "");
   EXPECT_THAT(error("", {}, {{"KEEL_JOIN", "h"}}), HasSubstr("write ETCD_JOIN"));
   EXPECT_THAT(std::string(ParseCommandLine({}, {{"ETCD_DATADIR", dir}}).status().message()),
               HasSubstr("write ETCD_DATA_DIR"));
@@ -199,6 +200,9 @@ TEST(ConfigFileTest, AnEmptyMemberDoesNotStartPastAnIgnoredSettingThatLeadsToIts
   std::ofstream(dir + "/MEMBER") << "anything";
   EXPECT_EQ(error("name: n", {"--restore-from=b"}), "");
   EXPECT_EQ(error("archive_dir: a", {}), "");
+  EXPECT_EQ(error("", {"--zone", "--log-level=info"}), "");
+  for (const char* const flag : {"--drill", "--root-password-file=p"})
+    EXPECT_THAT(error("", {"--zone", flag}), HasSubstr("--zone lacks a value"));
   std::filesystem::remove_all(dir);
 }
 
