@@ -23,6 +23,8 @@ namespace {
 using joining::Standing;
 
 constexpr double kTimeoutsForArchive = 30;
+// A cluster whose members have all left the addresses of --join calls those within this time (SeedWatch).
+constexpr double kTimeoutsToBeCalled = 2;
 
 // The rules are in the order of the table in README.md.
 class StartRules : private Findings {
@@ -95,9 +97,7 @@ class StartRules : private Findings {
     return is_meant && !is_listed ? Decision{kRetire} : Found();
   }
   Decision Form(const FirstData& data) const {
-    // A cluster that has replaced all members at the addresses of --join calls them within this time.
-    if (flags_.replaces_members && !HasWaited())
-      return {kWait, "listening for a cluster that has replaced these members"};
+    if (now_.waited < kTimeoutsToBeCalled) return {kWait, "listening for a cluster that has left these addresses"};
     const std::optional<std::string> cause = WhyNotBegin(own_, data, flags_.forms_empty, survey_);
     const std::optional<std::string> leftover = FindLeftoverRestore(own_, data, survey_);
     if (!cause.has_value()) return leftover.has_value() ? Decision{kWait, *leftover} : Decision{kFound};

@@ -33,8 +33,7 @@ struct StartFlags {
   bool forms_empty = false;  // --form-empty
   bool holds_force = false;  // It is this start that has noted --force-new-cluster as used.
   bool names_peers = false;  // The member has --join, or others in --initial-cluster.
-  bool replaces_members = false;  // --remove-dead-after
-  std::string place = {};         // The values of --join or --initial-cluster, and the own peer URL.
+  std::string place = {};    // The values of those two flags, and the own peer URL.
 
   // The advice of the token has given this up. A token without an expiry does not tell.
   std::optional<ArchiveLead> archive_lead = {};

@@ -180,7 +180,7 @@ void AdviseBetterRestores(const Fellows& fellows, WayOut* way) {
                     "if that runs or can be started, disable "
                     "these members. Otherwise restore the --archive-dir of ",
                     (*archivist)->name(), " ", kRestoreSection,
-                    ", which has later writes of other members, or of another cluster or branch. That loses the writes "
+                    ", which has later writes of another cluster or branch, or of those members. That loses the writes "
                     "which those lack, as "
                     "after the restore of an early backup. Only if `keelctl archive status` shows that you do not "
                     "want that cluster or branch, ");

@@ -115,8 +115,7 @@ void Inquiry::Complete(const joining::Record& record, absl::Time since, Situatio
                       .cluster_id = ids.cluster_id,
                       .member_id = ids.self.value_or(0),
                       .forms_empty = forms_empty_,
-                      .names_peers = !config_.join.empty() || config_.initial_cluster.size() > 1,
-                      .replaces_members = config_.remove_dead_after != absl::ZeroDuration()};
+                      .names_peers = !config_.join.empty() || config_.initial_cluster.size() > 1};
   StartFlags& flags = situation->flags;
   flags.place =
       absl::StrCat(flags.joins ? absl::StrJoin(config_.join, ",") : FormatInitialCluster(config_.initial_cluster), " ",

@@ -824,7 +824,7 @@ class SupersededTest(OutageCase):
         c.launch()
         self.advice("(?s)n11 has the data of another cluster than n9.*start n11 on its latest directory.*restart n9 with --recover=", *members)
         kill(a)
-        self.advice("has later writes of another cluster or branch. That loses .* Only if .* --recover=", b, c)
+        self.advice("has later writes of another cluster or branch.* That loses .* Only if .* --recover=", b, c)
 
 
 class ArchiveBranchTest(OutageCase):
