@@ -1,6 +1,7 @@
 #include "server/upkeep/archive/known_log.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 #include "server/cluster/joining/layout.h"
 #include "server/cluster/peer/ancestry.h"
@@ -25,6 +26,7 @@ joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout) 
   joining::Past past;
   *past.mutable_ancestry() = std::move(ancestry);
   for (const joining::Rollback& consent : ConsentsOf(layout)) *past.add_consents() = consent;
+  if (layout.rollback().id() == 0 && layout.rollback().index() != 0) *past.add_consents() = layout.rollback();
   return past;
 }
 
@@ -68,6 +70,12 @@ std::string DescribeLastWrite(uint64_t index, const joining::Ancestry& ancestry,
   return write.SerializeAsString();
 }
 
+uint64_t LastWriteIndexOf(const FileHeader& file) {
+  joining::Ancestry write;
+  const bool is_known = write.ParseFromString(file.last_write) && write.terms_size() == 1;
+  return is_known ? EndOf(write).index.value() : file.last.position.index;
+}
+
 bool HasWritesOf(const joining::Ancestry& ancestry, const FileHeader& file) {
   joining::Ancestry write;
   return write.ParseFromString(file.last_write) && write.terms_size() == 1 &&
@@ -94,8 +102,10 @@ KnownLog::KnownLog(joining::Ancestry ancestry, const std::vector<joining::Rollba
   }
 }
 
+// A restore begins a log, and gives up no part of this one.
 KnownLog::KnownLog(const joining::Past& past)
-    : KnownLog(past.ancestry(), {past.consents().begin(), past.consents().end()}) {}
+    : KnownLog(past.ancestry(), past.consents() | std::views::filter([](auto& each) { return each.id() != 0; }) |
+                                    std::ranges::to<std::vector>()) {}
 
 bool KnownLog::Lacks(const FileHeader& file, absl::Time committed_by, uint64_t last_index) const {
   const Position& end = file.last.position;

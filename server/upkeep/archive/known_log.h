@@ -34,6 +34,8 @@ bool HasEndOf(const joining::Ancestry& ancestry, const FileHeader& file);
 // Returns the FileHeader::last_write of a file with this `end`, whose log has no client's write after the entry
 // `index`.
 std::string DescribeLastWrite(uint64_t index, const joining::Ancestry& ancestry, const Position& end);
+// Returns an index after which the file's log has no client's write.
+uint64_t LastWriteIndexOf(const FileHeader& file);
 // Returns true if the header shows that the ancestry has all its clients' writes, whichever other entries it lacks.
 bool HasWritesOf(const joining::Ancestry& ancestry, const FileHeader& file);
 

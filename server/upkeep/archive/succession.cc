@@ -1,11 +1,14 @@
 #include "server/upkeep/archive/succession.h"
 
 #include <algorithm>
-#include <utility>
+#include <string>
+#include <vector>
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/contest.h"
 #include "server/upkeep/archive/file_facts.h"
+#include "server/upkeep/archive/known_log.h"
 
 namespace keel::server::archive {
 namespace {
@@ -16,30 +19,94 @@ absl::Time BeginOfHistory(const History& history) {
   return begin;
 }
 
-bool HasHadKeys(const History& history) { return HighestRevisionOf(history) > 1; }
+// This sums up the branch of one cluster that has served last. No file names the data from which a cluster was
+// restored, but the revisions show it: those behind a skip come from the clock, so only one cluster has them.
+struct Life {
+  uint64_t id = 0;
+  absl::Time began;
+  absl::Time ended;
+  uint64_t first_index = 0;
+  int64_t loaded = 0;  // It has begun with this revision.
+  int64_t start = 0;   // It has served from this revision on, which is behind the skip of a restore.
+  int64_t highest = 0;
+  uint64_t last_write = 0;
+  bool has_known_end = true;  // No later file is unusable, and no other branch has writes that it has lost.
+  bool is_given_up = false;   // The operator has accepted that the last cluster lacks it.
 
-// A branch that a recovery has given up may have higher indexes, but has lower revisions.
-const ArchiveFile* FurthestFileOf(const History& history) {
-  return std::ranges::max(UsableFilesOf(history), {},
-                          [](const ArchiveFile* file) { return std::pair(EndRevision(file), EndIndex(file)); });
+  bool has_had_keys() const { return highest > 1; }
+  bool is_idle() const { return highest == start; }
+};
+
+// The first base may be from before the restore's skip of revisions, or from behind it. A restore that keeps the leases
+// makes no skip, and inherits that of one of the `earlier` clusters.
+void NoteSkipOfRestore(const joining::Past& past, const std::vector<Life>& earlier, Life* life) {
+  const auto skip = std::ranges::find(past.consents(), 0U, &joining::Rollback::id);
+  if (skip == past.consents().end() || std::ranges::contains(earlier, skip->revision(), &Life::start)) return;
+  life->loaded = skip->kept_revision();
+  life->start = skip->revision();
 }
 
-bool BeginsWithAllOf(const History& history, const History& other) {
-  const Position& end = FurthestFileOf(other)->header.last.position;
-  const Position& begin = std::ranges::min(UsableFilesOf(history), {}, FirstIndex)->header.first.position;
-  if (begin.index < end.index || begin.revision < end.revision) return false;
-  // The first base may be from behind the restore's skip of revisions, which hides how many it has loaded.
-  const joining::Past past = LastPastOf(history);
-  const auto skip =
-      std::ranges::find_if(past.consents(), [&end](auto& each) { return each.revision() > end.revision; });
-  return skip == past.consents().end() || skip->kept_revision() >= end.revision;
+// REQUIRES: the history has a usable file.
+Life LifeOf(const History& history, const History& last, const Catalog& catalog, const std::vector<Life>& earlier) {
+  const FileList files = UsableFilesOf(history);
+  const Position& first = std::ranges::min(files, {}, FirstIndex)->header.first.position;
+  const ArchiveFile* const end = std::ranges::max(files, {}, EndIndex);
+  const auto is_lost = [&catalog](const Branch& branch) {
+    return branch.is_rival || (branch.loss.has_value() && !IsAccepted(catalog.losses, *branch.loss));
+  };
+  Life life{.id = history.id,
+            .began = std::min(BeginOfHistory(history), BeginTime(std::ranges::min(files, {}, BeginTime))),
+            .ended = LastMomentOf(history).time,
+            .first_index = first.index,
+            .loaded = first.revision,
+            .start = first.revision,
+            .highest = HighestRevisionOf(history),
+            .last_write = LastWriteIndexOf(end->header),
+            .has_known_end = history.files.back().name.last_index <= EndIndex(end) &&
+                             std::ranges::none_of(history.branches, is_lost),
+            .is_given_up = IsAccepted(catalog.losses, last.cluster_id, end->header)};
+  NoteSkipOfRestore(LastPastOf(history), earlier, &life);
+  return life;
+}
+
+// Returns true if `life` has loaded all writes of `other`, and cannot have had that revision from one of the `rest`.
+bool Continues(const Life& life, const Life& other, const std::vector<Life>& rest) {
+  const auto fits_as_well = [&](const Life& third) {
+    return &third != &life && &third != &other && third.began < life.began && third.start <= life.loaded &&
+           (third.highest > other.highest || (third.highest == other.highest && !third.is_idle()));
+  };
+  return other.has_known_end && life.loaded >= other.highest && life.first_index >= other.last_write &&
+         std::ranges::none_of(rest, fits_as_well);
 }
 
 // Clients reconnect and write by themselves, so a write does not show that a cluster was meant. A day of use does.
-bool HasTakenPlaceOf(const History& history, const History& other) {
-  if (&history == &other || !HasHadKeys(history)) return false;
-  const absl::Time alone_since = std::max(BeginOfHistory(history), LastMomentOf(other).time);
-  return LastMomentOf(history).time >= alone_since + kContestedFor || BeginsWithAllOf(history, other);
+bool Outlasts(const Life& life, const Life& other) {
+  return life.has_had_keys() && life.ended >= std::max(life.began, other.ended) + kContestedFor;
+}
+
+// Returns `last`, the clusters that it has taken the place of, those that they have, and so on.
+std::vector<const Life*> FindSettled(const Life& last, const std::vector<Life>& lives) {
+  std::vector<const Life*> settled = {&last};
+  for (size_t next = 0; next < settled.size(); ++next) {
+    const Life& life = *settled[next];
+    for (const Life& other : lives) {
+      if (!std::ranges::contains(settled, &other) &&
+          (Outlasts(life, other) || Continues(life, other, lives) || (other.is_given_up && last.has_had_keys())))
+        settled.push_back(&other);
+    }
+  }
+  return settled;
+}
+
+// A restored cluster that has changed no key matters only if no other one has what it has loaded.
+bool IsSpareCopy(const Life& life, const std::vector<Life>& lives, const std::vector<const Life*>& settled) {
+  if (!life.is_idle() || !life.has_known_end) return false;
+  return std::ranges::any_of(lives, [&](const Life& other) {
+    const bool is_earlier = other.began < life.began;
+    if (is_earlier && other.highest == life.loaded) return true;
+    return &other != &life && (!other.is_idle() || std::ranges::contains(settled, &other)) &&
+           (is_earlier ? other.highest : other.loaded) >= life.loaded;
+  });
 }
 
 }  // namespace
@@ -57,32 +124,41 @@ absl::Status CheckIsLast(const History& last, const Catalog& catalog) {
     const bool continues = last.files.front().name.last_index >= other.files.back().name.last_index;
     const absl::Duration skew = continues ? kClockSkewMax : absl::ZeroDuration();
     if (BeginOfHistory(other) >= begin || begin + skew >= LastMomentOf(other).time) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("the clusters ", IdText(other.id), " and ", IdText(last.id),
-                     " have written into the archive at the same time, or their clocks disagree; choose one with "
-                     "`keelctl archive status`, restore one member with `keelctl restore --history`, and let the "
-                     "others join it"));
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the clusters ", IdText(other.id), " and ", IdText(last.id),
+        " have written into the archive at the same time, or their clocks disagree; choose one with "
+        "`keelctl archive status`, restore one member with `keelctl restore --advance-revision --history`, and let the "
+        "others join it"));
   }
   return absl::OkStatus();
 }
 
 absl::Status CheckPassesOverNone(const History& last, const Catalog& catalog) {
-  const History* passed = nullptr;
-  for (const History& other : catalog.histories) {
-    const auto replaces = [&other](const History& each) { return HasTakenPlaceOf(each, other); };
-    if (&other == &last || !HasHadKeys(other) || std::ranges::any_of(catalog.histories, replaces)) continue;
-    if (HasHadKeys(last) && IsAccepted(catalog.losses, last.cluster_id, FurthestFileOf(other)->header)) continue;
-    if (passed == nullptr || HighestRevisionOf(other) > HighestRevisionOf(*passed)) passed = &other;
+  Catalog separated{.histories = catalog.histories};
+  SeparateBranches(&separated);
+  std::vector<Life> lives;
+  for (const History& history : separated.histories) {
+    if (!history.is_abandoned && !UsableFilesOf(history).empty())
+      lives.push_back(LifeOf(history, last, catalog, lives));
   }
-  if (passed == nullptr) return absl::OkStatus();
+  const auto own = std::ranges::find(lives, last.id, &Life::id);
+  if (own == lives.end()) return absl::OkStatus();  // The restore says that it has no usable file.
+  const std::vector<const Life*> settled = FindSettled(*own, lives);
+  std::vector<std::string> choices;
+  for (const Life& life : lives) {
+    if (!life.has_had_keys() || std::ranges::contains(settled, &life) || IsSpareCopy(life, lives, settled)) continue;
+    choices.push_back(absl::StrCat("--history=", IdText(life.id), " (until ", TimeText(life.ended), ")"));
+  }
+  if (choices.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "the cluster ", IdText(last.id), " has written last, but ",
-      HasHadKeys(last) ? "has served for less than a day since the cluster "
-                       : "has never had a key, unlike the cluster ",
-      IdText(passed->id),
-      ", whose writes it may lack, as after a rehearsal or a start by mistake; compare them with `keelctl archive "
-      "status`. To keep those writes, restore one member with `keelctl restore --advance-revision --history=",
-      IdText(passed->id), "`, and let the others join it. To give them up, add --repeat-restore for one start"));
+      own->has_had_keys() ? "has served for less than a day" : "has never had a key",
+      " since another one whose writes it may lack, as after a rehearsal or a start by mistake. A restore keeps the "
+      "writes of only one, so compare them with `keelctl archive status`. The last one has changed ",
+      own->is_idle() ? "no key" : "keys of its own",
+      "; to keep it, add --repeat-restore for one start. To keep another one instead, restore one member with `keelctl "
+      "restore --advance-revision` and ",
+      absl::StrJoin(choices, " or "), ", and let the others join it"));
 }
 
 }  // namespace keel::server::archive

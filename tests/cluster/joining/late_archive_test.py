@@ -668,19 +668,31 @@ class PartlyArchivingTest(ArchiveCase):
             a.stop()
             (b,) = self.static(1, f"--archive-command={a.settings['archive-command']}", FLAGS[1])
             must(KEELCTL, "restore", "--from=archive", "--advance-revision", *["--to-revision=2"] * is_rehearsal, *restore_flags(b))
-            self.archive(*self.launch(b), "new")
+            self.archive(*self.launch(b), "new", int(not is_rehearsal))
             b.stop()
             if not is_rehearsal:
                 self.archive(*self.launch(a), "session")
                 a.stop()
             (restored,) = self.members(1, "--restore-from=archive", size=1, first=int(is_rehearsal))
             restored.launch()
-            self.says(restored, "has served for less than a day")
+            self.says(restored, "The last one has changed " + ("no key" if is_rehearsal else "keys of its own"))
             restored.stop()
             advised = re.findall(r"--history=\w+", restored.log())[-1]
             self.assertEqual(self.restored_keys(advised), ["early", "kept"] + ["new"] * (not is_rehearsal))
             restored.set("--repeat-restore")
-            self.assertTrue(self.has(*self.launch(restored), "new" if is_rehearsal else "session"))
+            self.assertTrue(self.has(*self.launch(restored), "early" if is_rehearsal else "session"))
+
+    def test_restore_from_goes_on_from_a_backup_that_lacks_only_a_restart(self):
+        (a,) = self.launch(*self.static(1, *FLAGS))
+        self.archive(a, "early")
+        a.do("snapshot", "save", "backup")
+        a.stop()
+        self.launch(a)[0].stop()
+        for number, source in enumerate(("backup", "archive")):
+            (restored,) = self.launch(*self.members(1, *FLAGS, f"--restore-from={source}", size=1, first=number))
+            self.archive(restored, source)
+            restored.stop()
+        self.assertEqual(self.launch(restored)[0].do("get", "", "--prefix", "--keys-only").split(), ["archive", "backup", "early"])
 
     def test_a_note_stops_no_restore_once_the_members_with_its_writes_are_back(self):
         (a,) = self.launch(*self.static(1, *by_command()))

@@ -5,7 +5,6 @@
 #include <map>
 #include "server/cluster/peer/ancestry.h"
 #include "server/upkeep/archive/contest.h"
-#include "server/upkeep/archive/succession.h"
 
 namespace keel::server::archive {
 namespace {
@@ -58,10 +57,6 @@ class BranchesTest : public ::testing::Test {
     SeparateBranches(&catalog, now);
     for (History& history : catalog.histories) DropFilesAtForks(&history);
     return catalog.histories;
-  }
-  static bool MayRestoreLast(std::vector<History> histories) {
-    const Catalog catalog{.histories = std::move(histories)};
-    return CheckPassesOverNone(catalog.histories.back(), catalog).ok();
   }
   // Returns the history that a restore follows.
   History Kept() const { return Separated().back(); }
@@ -212,42 +207,6 @@ TEST_F(BranchesTest, SidesWithoutASharedFileAreSeparated) {
   Add(kOther, 200, Old(15, 3));
   Add(kOther, 210, Old(20, 3));
   ExpectTwoContestedSides();
-}
-
-TEST_F(BranchesTest, AnOriginalPassesOverItsRestoreOnlyAfterADay) {
-  Add(kJoiner, 100, Old(10));
-  Add(kJoiner, 110, Recovered(20));
-  const History restored = TakeFiles();
-  Share();
-  History original = TakeFiles();
-  EXPECT_TRUE(MayRestoreLast({original, restored}));
-  for (const int second : {200, 86'400, 86'600}) {
-    Add(kSurvivor, second, Old(12, 3));
-    original.files.push_back(TakeFiles().files.back());
-    EXPECT_EQ(MayRestoreLast({restored, original}), second == 86'600) << second;
-  }
-}
-
-TEST_F(BranchesTest, ALaterClusterMustBeginWithAllEntriesOfTheOneWhosePlaceItTakes) {
-  Share();
-  const History original = TakeFiles();
-  const auto restored = [this](int second, Position first, int64_t loaded) {
-    BreakChains();
-    Add(kJoiner, second, first);
-    History history = TakeFiles();
-    joining::Past past;
-    past.add_consents()->set_revision(first.revision);
-    past.mutable_consents(0)->set_kept_revision(loaded);
-    history.files[0].header.past = past.SerializeAsString();
-    return history;
-  };
-  const History whole = restored(100, Recovered(11), 10);
-  EXPECT_TRUE(MayRestoreLast({original, whole}));
-  EXPECT_TRUE(MayRestoreLast({original, whole, restored(200, Recovered(12), Recovered(11).revision)}));
-  EXPECT_FALSE(MayRestoreLast({original, whole, restored(200, Recovered(12), 10)}));
-  EXPECT_FALSE(MayRestoreLast({original, restored(100, Recovered(11), 9)}));
-  EXPECT_FALSE(MayRestoreLast({original, restored(100, Recovered(9), 10)}));
-  EXPECT_FALSE(MayRestoreLast({original, restored(100, {.index = 20, .term = 2, .revision = 5}, 5)}));
 }
 
 TEST_F(BranchesTest, CopiesFromBeforeTheRetainedFilesAreAnotherSideEvenInTheSameTerm) {

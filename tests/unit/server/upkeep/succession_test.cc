@@ -1,0 +1,141 @@
+#include "server/upkeep/archive/succession.h"
+
+#include <map>
+#include <vector>
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "proto/joining.pb.h"
+#include "server/upkeep/archive/files.h"
+#include "server/upkeep/archive/known_log.h"
+
+namespace keel::server::archive {
+namespace {
+
+// The clusters are numbered from 1, and follow each other by a minute.
+class SuccessionTest : public ::testing::Test {
+ protected:
+  using Numbers = std::vector<uint64_t>;
+
+  // Adds a cluster that begins at `from`, and returns where it ends after this many writes.
+  Position Serve(Position from, int writes) {
+    const uint64_t id = catalog_.histories.size() + 1;
+    catalog_.histories.push_back({.id = id, .cluster_id = 9});
+    AddPiece(id, from, from);
+    return Resume(id, writes);
+  }
+  Position RestoreWithLeases(Position loaded, int writes) {
+    layouts_[catalog_.histories.size() + 1] = layouts_[catalog_.histories.size()];
+    return Serve(loaded, writes);
+  }
+  Position Found(int writes) { return Serve({.index = 1, .term = 1, .revision = 1}, writes); }
+
+  // The first base of an odd cluster is from before its skip of revisions, and that of an even one from behind it.
+  Position Restore(Position loaded, int writes) {
+    const uint64_t id = catalog_.histories.size() + 1;
+    const Position skipped{loaded.index + 2, loaded.term + 1, static_cast<int64_t>(id) * 1'000'000'000};
+    layouts_[id].mutable_rollback()->set_index(skipped.index);
+    layouts_[id].mutable_rollback()->set_revision(skipped.revision);
+    layouts_[id].mutable_rollback()->set_kept_revision(loaded.revision);
+    Serve(id % 2 == 1 ? loaded : skipped, 0);
+    AddPiece(id, EndOfCluster(id), skipped);
+    return Resume(id, writes);
+  }
+
+  Position Resume(uint64_t id, int writes, absl::Duration later = absl::Minutes(1)) {
+    const Position from = EndOfCluster(id);
+    now_ += later;
+    AddPiece(id, from, {from.index + writes + 1, from.term, from.revision + writes});
+    now_ += absl::Minutes(1);
+    return EndOfCluster(id);
+  }
+
+  // Returns the clusters that the refusal offers in the place of the last one.
+  Numbers Offered() const {
+    const absl::Status status = CheckPassesOverNone(LastInUse(catalog_), catalog_);
+    Numbers ids;
+    for (const History& history : catalog_.histories) {
+      if (std::string(status.message()).contains("--history=" + IdText(history.id))) ids.push_back(history.id);
+    }
+    EXPECT_EQ(status.ok(), ids.empty()) << status;
+    return ids;
+  }
+
+  Catalog catalog_;
+
+ private:
+  Position EndOfCluster(uint64_t id) const { return catalog_.histories[id - 1].files.back().header.last.position; }
+
+  void AddPiece(uint64_t id, Position from, Position to) {
+    std::vector<ArchiveFile>& files = catalog_.histories[id - 1].files;
+    const FileHeader header{.origin = {.cluster_id = 9, .directory_id = id},
+                            .sequence = files.size(),
+                            .first = files.empty() ? Moment{from, now_} : files.back().header.last,
+                            .last = {to, now_ += absl::Seconds(1)},
+                            .past = PastOf({}, layouts_[id]).SerializeAsString()};
+    files.push_back({.name = FileName::Of(header), .checked = Checked::kHeader, .header = header});
+  }
+
+  std::map<uint64_t, joining::Layout> layouts_;
+  absl::Time now_ = absl::FromUnixSeconds(1'700'000'000);
+};
+
+TEST_F(SuccessionTest, WholeRestoresFollowEachOtherWithOrWithoutWritesAndSkips) {
+  Position end = Found(5);
+  for (const int writes : {3, 0, 0, 2, 1, 0}) {
+    end = Restore(end, writes);
+    EXPECT_EQ(Offered(), Numbers());
+  }
+  for (const int writes : {0, 3, 0, 0, 1}) {
+    end = RestoreWithLeases(end, writes);
+    EXPECT_EQ(Offered(), Numbers());
+  }
+}
+
+TEST_F(SuccessionTest, RehearsalsAndTheirRestoresDoNotReplaceTheClusterOrPassForIt) {
+  const Position backup = Found(2);
+  const Position end = Resume(1, 1);
+  Restore(backup, 0);
+  const Position rehearsal = Restore(backup, 0);
+  EXPECT_EQ(Offered(), Numbers{1});
+  Restore(rehearsal, 0);
+  EXPECT_EQ(Offered(), Numbers{1});
+  Found(0);
+  EXPECT_EQ(Offered(), Numbers{1});
+  Restore(end, 1);
+  EXPECT_EQ(Offered(), Numbers());
+}
+
+TEST_F(SuccessionTest, TheRestoreOfAnEmptyStartDoesNotReplaceTheCluster) {
+  for (const int writes : {1, 2, 3}) {
+    catalog_ = {};
+    Found(2);
+    Restore(Found(writes), 0);
+    EXPECT_THAT(Offered(), ::testing::Contains(1U)) << writes;
+  }
+}
+
+TEST_F(SuccessionTest, AnOldDirectoryReplacesItsRestoreOnlyAfterADay) {
+  Restore(Found(2), 1);
+  Resume(1, 1, absl::Hours(23));
+  EXPECT_EQ(Offered(), Numbers{2});
+  Resume(1, 0, absl::Hours(1));
+  EXPECT_EQ(Offered(), Numbers());
+}
+
+TEST_F(SuccessionTest, AnEmptyClusterReplacesNoneEvenAfterADay) {
+  Found(2);
+  Found(0);
+  Resume(2, 0, absl::Hours(48));
+  EXPECT_EQ(Offered(), Numbers{1});
+}
+
+TEST_F(SuccessionTest, AnUnreadableEndMayHoldWrites) {
+  const Position backup = Found(2);
+  Resume(1, 1);
+  catalog_.histories[0].files.back().problem = absl::DataLossError("cut");
+  Restore(backup, 0);
+  EXPECT_EQ(Offered(), Numbers{1});
+}
+
+}  // namespace
+}  // namespace keel::server::archive
