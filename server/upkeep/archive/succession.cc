@@ -104,7 +104,9 @@ bool IsSpareCopy(const Life& life, const std::vector<Life>& lives, const std::ve
   return std::ranges::any_of(lives, [&](const Life& other) {
     const bool is_earlier = other.began < life.began;
     if (is_earlier && other.highest == life.loaded) return true;
-    return &other != &life && (!other.is_idle() || std::ranges::contains(settled, &other)) &&
+    // Without a skip, it may also be a quiet cluster whose writes are older than the retention.
+    return life.loaded < life.start && &other != &life &&
+           (!other.is_idle() || std::ranges::contains(settled, &other)) &&
            (is_earlier ? other.highest : other.loaded) >= life.loaded;
   });
 }

@@ -129,6 +129,13 @@ TEST_F(SuccessionTest, AnEmptyClusterReplacesNoneEvenAfterADay) {
   EXPECT_EQ(Offered(), Numbers{1});
 }
 
+TEST_F(SuccessionTest, AQuietClusterWhoseFilesHaveExpiredIsNoRehearsal) {
+  Found(50);
+  Serve({.index = 20, .term = 1, .revision = 10}, 0);
+  Found(1);
+  EXPECT_THAT(Offered(), ::testing::Contains(2U));
+}
+
 TEST_F(SuccessionTest, AnUnreadableEndMayHoldWrites) {
   const Position backup = Found(2);
   Resume(1, 1);
