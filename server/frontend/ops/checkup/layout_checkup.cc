@@ -43,10 +43,9 @@ void ExamineSize(const ClusterFacts& facts, size_t voters, std::vector<Finding>*
          voters < size
              ? "a new member votes once it has been healthy for --stabilization-time. If too few run, start more "
                "members with the same flags, and see their logs; or run `keelctl cluster resize`"
-             : "it keeps the lowest names, but none that has been away for --remove-dead-after, and removes one member "
-               "at "
-               "a time while a majority of the others is healthy. Mend what the other findings say about those, bring "
-               "absent members back, or run `keelctl member remove` for those that are gone"});
+             : "it keeps the lowest names, but none that has been away for --remove-dead-after, and removes one "
+               "member at a time while a majority of the others is healthy. Mend what the other findings say about "
+               "those, bring absent members back, or run `keelctl member remove` for those that are gone"});
   }
 }
 
@@ -288,8 +287,8 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
              " has found writes in its archive that this cluster lacks, to keys, users or leases at their revision ",
              lost["revision"], ", so no file expires"),
          absl::StrCat(
-             "if a rehearsal or a restore by mistake has made them, give them up. To keep them, which loses the writes "
-             "that only this cluster has, stop the clients, save a snapshot, and "
+             "if only a rehearsal has made them, give them up. To keep them, which loses the writes that only this "
+             "cluster has, stop the clients, save a snapshot, and "
              "run `keelctl restore --advance-revision` with --archived-by=",
              lost["archived_by"],
              " and no --history; to give them up, restart the clients that hold locks or watches; in both cases end "
@@ -301,10 +300,9 @@ std::vector<Finding> ExamineLayout(const ClusterFacts& facts, const std::vector<
         {Severity::kWarning, "archive",
          absl::StrCat("no file expires in the archive of ", Named(member), ", because a member has noted lost writes"),
          "if the cluster still lacks them, `keelctl archive status` shows the time for `keelctl restore "
-         "--archived-by`; "
-         "once you have restored those writes or brought their members back, or if you do not need them, run `keelctl "
-         "archive accept-loss` on that --archive-dir; this finding "
-         "ends up to 30 s later (docs/outage.md, \"Older copies\")"});
+         "--archived-by`; once you have restored those writes or brought their members back, or if you do not need "
+         "them, run `keelctl archive accept-loss` on that --archive-dir; this finding ends up to 30 s later "
+         "(docs/outage.md, \"Older copies\")"});
   }
   for (const MemberFacts& member : facts.members) {
     const std::string url = InfoOf(member, "keel_second_leader_info")["url"];
