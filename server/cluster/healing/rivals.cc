@@ -149,7 +149,10 @@ std::optional<joining::DoubtfulHeir> FindDoubtfulHeir(const joining::Standing& o
   std::optional<joining::DoubtfulHeir> heir;
   for (const joining::Standing& other : survey.answers) {
     if (other.cluster_id() != own.cluster_id()) continue;
-    const bool is_doubtful = IsListedElsewhere(own, other) || HasRemoved(own, AsHeir(other));
+    // After a crash the own state may be from before that member's admission.
+    const auto has_moved = [&other](const joining::Standing& lister) { return IsListedElsewhere(lister, other); };
+    const bool is_doubtful =
+        (!IsListedWhereItRuns(own, other) && fellows.Newest(has_moved) != nullptr) || HasRemoved(own, AsHeir(other));
     if (is_doubtful && IsSingleHeirOf(other, own) && !HasSideYielded(other, survey)) {
       heir = AsHeir(other);
     } else if (other.caller_is_removed() || (other.has_leader() && !absl::c_linear_search(fellows.all(), &other))) {

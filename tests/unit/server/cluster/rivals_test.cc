@@ -172,5 +172,24 @@ TEST_F(IdleSideTest, ARemovalCountsEvenIfOnlyTheLogHasIt) {
   EXPECT_FALSE(has_removed(4, {raft::Term(2), raft::Index(13)}, {1, 2, 3}));
 }
 
+TEST_F(IdleSideTest, AMemberWhoseStateIsFromBeforeAnAdmissionTakesTheAddressFromItsPeers) {
+  Standing own = Member(1, /*is_retired=*/false);
+  own.mutable_members()->RemoveLast();
+  Standing copy = Member(3, /*is_retired=*/false);
+  copy.set_peer_urls(0, "elsewhere");
+  copy.set_founding_id(9);
+  copy.mutable_recovery()->set_founding_id(8);
+  copy.mutable_recovery()->set_last_term(3);
+  copy.mutable_recovery()->set_last_index(13);
+  copy.clear_voters();
+  copy.add_voters(3);
+  copy.mutable_members()->DeleteSubrange(0, 2);
+  Survey survey;
+  survey.answers = {copy};
+  EXPECT_FALSE(FindDoubtfulHeir(own, survey).has_value());
+  survey.answers.push_back(Member(2, /*is_retired=*/false));
+  EXPECT_TRUE(FindDoubtfulHeir(own, survey).has_value());
+}
+
 }  // namespace
 }  // namespace keel::server
