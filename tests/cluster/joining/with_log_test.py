@@ -388,6 +388,7 @@ class WithLogTest(OutageCase):
         self.go_on_behind_the_archive(b, c)
         self.archive_keys(b, [1, 2])
         self.assertIn("abandoned", run(KEELCTL, "archive", "status", "archive").text)
+        prune_with_consent(retention="1h")
         self.assertIn("restored 3 keys", restore(*self.static(1), "restore", "--from=archive", log=""))
 
     def test_the_base_of_a_given_up_recovery_replaces_no_file_of_the_kept_side(self):

@@ -86,6 +86,8 @@ TEST_F(DecisionTest, AMemberFormsAnEmptyClusterOnlyIfNobodyKnowsOfData) {
   joining::Standing& other = survey_.answers.emplace_back();
   EXPECT_EQ(Next(), kApply);
   FirstData& data = now_.first_data.emplace(FirstData{.archive_dir = "archive", .restore_from = ""});
+  EXPECT_EQ(Next(), kWait);  // A cluster may yet call.
+  now_.waited = 2;
   EXPECT_EQ(Next(), kFound);
   data.archive_error = "no rights";
   EXPECT_THAT(Decide(now_, survey_).cause, ::testing::HasSubstr("cannot be checked (no rights)"));
@@ -106,7 +108,7 @@ TEST_F(DecisionTest, AMemberFormsAnEmptyClusterOnlyIfNobodyKnowsOfData) {
 }
 
 TEST_F(DecisionTest, AMemberRestoresNothingThatAnotherSourceMayOutdo) {
-  now_ = {.flags = {.joins = true}};
+  now_ = {.waited = 2, .flags = {.joins = true}};
   joining::Standing& other = survey_.answers.emplace_back();
   FirstData& data = now_.first_data.emplace(FirstData{.archive_dir = "archive", .restore_from = "backup"});
   data.source.set_backup_id(1);
