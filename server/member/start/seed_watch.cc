@@ -10,7 +10,7 @@ namespace keel::server {
 void SeedWatch::Observe(const Facts& facts, absl::Time now) {
   is_astray_ = facts.leads && std::ranges::none_of(facts.seeds, [&facts](const JoinPeers::Seed& seed) {
                  return seed.cluster_id == facts.cluster_id &&
-                        std::ranges::contains(facts.members, seed.member_id, &storage::MemberRecord::id);
+                        std::ranges::count(facts.members, seed.member_id, &storage::MemberRecord::id) > 0;
                });
   const auto other = std::ranges::find_if(facts.seeds, [&facts](const JoinPeers::Seed& seed) {
     return seed.has_leader && seed.cluster_id != facts.cluster_id;

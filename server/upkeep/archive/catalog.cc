@@ -129,8 +129,8 @@ absl::Status CheckMayRead(const Location& dir, const std::vector<ArchiveFile*>& 
 }  // namespace
 
 uint64_t History::abandoned_id() const {
-  const auto last = std::ranges::find_last(branches, is_contested(), &Branch::is_rival);
-  return last.empty() ? 0 : last.front().id;
+  const auto last = std::ranges::find(branches.rbegin(), branches.rend(), is_contested(), &Branch::is_rival);
+  return last != branches.rend() ? last->id : 0;
 }
 
 bool History::is_cold() const { return std::ranges::all_of(files, &ArchiveFile::is_cold); }

@@ -54,11 +54,11 @@ struct Branch {
 struct History {
   uint64_t id = 0;  // The directory id of the member that wrote the oldest file.
   uint64_t cluster_id = 0;
-  std::vector<ArchiveFile> files;        // Sorted by last index, then by sequence. Never empty.
-  bool is_abandoned = false;             // See branches.h. The id of such a history is no directory's.
-  bool is_caught_up_with = false;        // It is abandoned, but the cluster has its entries (contest.h).
-  uint64_t contested_id = 0;             // The --history that selects this side of a contest (contest.h), or zero.
-  std::vector<Branch> branches = {};     // The oldest is first. Those that it has caught up with are left out.
+  std::vector<ArchiveFile> files;     // Sorted by last index, then by sequence. Never empty.
+  bool is_abandoned = false;          // See branches.h. The id of such a history is no directory's.
+  bool is_caught_up_with = false;     // It is abandoned, but the cluster has its entries (contest.h).
+  uint64_t contested_id = 0;          // The --history that selects this side of a contest (contest.h), or zero.
+  std::vector<Branch> branches = {};  // The oldest is first. Those that it has caught up with are left out.
 
   bool is_contested() const { return contested_id != 0; }
   // Returns the id of the last branch that contests this history, or else of the last branch, or zero.

@@ -1,7 +1,6 @@
 #include "server/upkeep/archive/known_log.h"
 
 #include <algorithm>
-#include <ranges>
 #include <utility>
 #include "server/cluster/joining/layout.h"
 #include "server/cluster/peer/ancestry.h"
@@ -12,6 +11,13 @@ namespace {
 
 constexpr int kPastTermsMax = 1024;
 constexpr size_t kPastAncestryBytesMax = 56u << 10;
+
+// A restore begins a log, and gives up no part of it.
+std::vector<joining::Rollback> ConsentsIn(const joining::Past& past) {
+  std::vector<joining::Rollback> consents(past.consents().begin(), past.consents().end());
+  std::erase_if(consents, [](const joining::Rollback& each) { return each.id() == 0; });
+  return consents;
+}
 
 }  // namespace
 
@@ -102,10 +108,7 @@ KnownLog::KnownLog(joining::Ancestry ancestry, const std::vector<joining::Rollba
   }
 }
 
-// A restore begins a log, and gives up no part of this one.
-KnownLog::KnownLog(const joining::Past& past)
-    : KnownLog(past.ancestry(), past.consents() | std::views::filter([](auto& each) { return each.id() != 0; }) |
-                                    std::ranges::to<std::vector>()) {}
+KnownLog::KnownLog(const joining::Past& past) : KnownLog(past.ancestry(), ConsentsIn(past)) {}
 
 bool KnownLog::Lacks(const FileHeader& file, absl::Time committed_by, uint64_t last_index) const {
   const Position& end = file.last.position;

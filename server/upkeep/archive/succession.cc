@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 #include <vector>
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/upkeep/archive/branches.h"
@@ -41,7 +42,7 @@ struct Life {
 // makes no skip, and inherits that of one of the `earlier` clusters.
 void NoteSkipOfRestore(const joining::Past& past, const std::vector<Life>& earlier, Life* life) {
   const auto skip = std::ranges::find(past.consents(), 0U, &joining::Rollback::id);
-  if (skip == past.consents().end() || std::ranges::contains(earlier, skip->revision(), &Life::start)) return;
+  if (skip == past.consents().end() || std::ranges::count(earlier, skip->revision(), &Life::start) > 0) return;
   life->loaded = skip->kept_revision();
   life->start = skip->revision();
 }
@@ -90,7 +91,7 @@ std::vector<const Life*> FindSettled(const Life& last, const std::vector<Life>& 
   for (size_t next = 0; next < settled.size(); ++next) {
     const Life& life = *settled[next];
     for (const Life& other : lives) {
-      if (!std::ranges::contains(settled, &other) &&
+      if (!absl::c_linear_search(settled, &other) &&
           (Outlasts(life, other) || Continues(life, other, lives) || (other.is_given_up && last.has_had_keys())))
         settled.push_back(&other);
     }
@@ -106,7 +107,7 @@ bool IsSpareCopy(const Life& life, const std::vector<Life>& lives, const std::ve
     if (is_earlier && other.highest == life.loaded) return true;
     // Without a skip, it may also be a quiet cluster whose writes are older than the retention.
     return life.loaded < life.start && &other != &life &&
-           (!other.is_idle() || std::ranges::contains(settled, &other)) &&
+           (!other.is_idle() || absl::c_linear_search(settled, &other)) &&
            (is_earlier ? other.highest : other.loaded) >= life.loaded;
   });
 }
@@ -148,7 +149,7 @@ absl::Status CheckPassesOverNone(const History& last, const Catalog& catalog) {
   const std::vector<const Life*> settled = FindSettled(*own, lives);
   std::vector<std::string> choices;
   for (const Life& life : lives) {
-    if (!life.has_had_keys() || std::ranges::contains(settled, &life) || IsSpareCopy(life, lives, settled)) continue;
+    if (!life.has_had_keys() || absl::c_linear_search(settled, &life) || IsSpareCopy(life, lives, settled)) continue;
     choices.push_back(absl::StrCat("--history=", IdText(life.id), " (until ", TimeText(life.ended), ")"));
   }
   if (choices.empty()) return absl::OkStatus();

@@ -6,7 +6,7 @@ import os
 import re
 
 from harness import KEELCTL, KEELD, must, read, remove_note, run, write
-from members import JoinCase, SECRET, copy_tree, listed, lose
+from members import SECRET, JoinCase, copy_tree, listed, lose
 
 
 def voters(member):
