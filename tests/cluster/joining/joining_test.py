@@ -93,7 +93,8 @@ class HealingTest(JoinCase):
         self.launch(seed)
         for member in b, c, d:
             member.resume()
-        self.wait(lambda: "leads only to the cluster" in b.ctl("doctor").text)
+        # A cluster of one stops once it meets the other one, which may be before the doctor is asked.
+        self.wait(lambda: "leads only to the cluster" in b.ctl("doctor").text or "--join leads only to cluster" in seed.log())
 
     def test_a_replacement_by_hand_holds_no_feature_back_and_joins(self):
         a, _, c = self.launch(*self.members(3))
