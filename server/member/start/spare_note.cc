@@ -4,7 +4,6 @@
 #include <sstream>
 #include "absl/strings/str_cat.h"
 #include "base/small_file.h"
-#include "base/status_macros.h"
 #include "storage/cache_folder.h"
 #include "storage/mount_table.h"
 
@@ -28,27 +27,46 @@ std::optional<storage::VolumePlace> PlaceOfNotes() {
   return storage::FindVolumePlace(storage::GivenCacheFolder().value_or(storage::kCacheParent));
 }
 
-}  // namespace
+struct StoredSpare {
+  storage::VolumePlace place;
+  SpareNote note;
+};
 
-absl::Status WriteSpareNote(const Config& config, const std::string& text) {
-  KEEL_ASSIGN_OR_RETURN(const std::string folder, SpareFolder(config, /*creates=*/true));
-  const std::optional<storage::VolumePlace> place = PlaceOfNotes();
-  if (!place.has_value()) return absl::UnavailableError("the kernel does not list the mounts");
-  std::ostringstream spare;
-  spare << *place << "\n" << text;
-  return storage::WriteCacheFileIn(folder, SpareNameOf(config), spare.str());
-}
-
-std::optional<SpareNote> ReadSpareNote(const Config& config) {
+std::optional<StoredSpare> ReadStoredSpare(const Config& config) {
   const absl::StatusOr<std::string> folder = SpareFolder(config, /*creates=*/false);
   if (!folder.ok()) return std::nullopt;
   const std::string path = absl::StrCat(*folder, "/", SpareNameOf(config));
   std::istringstream text(ReadSmallFile(path).value_or(""));
-  storage::VolumePlace noted;
-  const std::optional<storage::VolumePlace> now = text >> noted ? PlaceOfNotes() : std::nullopt;
+  storage::VolumePlace place;
+  if (!(text >> place >> std::ws)) return std::nullopt;
+  return StoredSpare{place, {path, {std::istreambuf_iterator<char>(text), {}}}};
+}
+
+}  // namespace
+
+// The copy must not name a volume that lacks the note, because the note would then pass for a removed one. So the place
+// is found before the write, during which a mount may come, and a failed write keeps the former place.
+absl::Status WriteNoteAndSpare(const Config& config, const std::string& name, const std::string& text) {
+  std::optional<storage::VolumePlace> place = PlaceOfNotes();
+  absl::Status written = storage::WriteCacheFile(name, text);
+  if (const std::optional<StoredSpare> former = written.ok() ? std::nullopt : ReadStoredSpare(config))
+    place = former->place;
+  const absl::StatusOr<std::string> folder = SpareFolder(config, /*creates=*/true);
+  if (!place.has_value() || !folder.ok()) return written;
+  std::ostringstream spare;
+  spare << *place << "\n" << text;
+  storage::WriteCacheFileIn(*folder, SpareNameOf(config), spare.str()).IgnoreError();  // Only an accident needs it.
+  return written;
+}
+
+std::optional<SpareNote> ReadSpareNote(const Config& config) {
+  const std::optional<StoredSpare> spare = ReadStoredSpare(config);
+  if (!spare.has_value()) return std::nullopt;
+  const storage::VolumePlace& noted = spare->place;
+  const std::optional<storage::VolumePlace> now = PlaceOfNotes();
   if (!now.has_value()) return std::nullopt;
   if (now->file_system == noted.file_system && !HasMoved(noted, *now) && !LacksMount(noted, *now)) return std::nullopt;
-  return SpareNote{path, {std::istreambuf_iterator<char>(text), {}}};
+  return spare->note;
 }
 
 }  // namespace keel::server

@@ -2,7 +2,8 @@
 
 // The folder of the notes (volume_note.h) may be on a late volume itself, or a mount may cover it. So a member keeps a
 // spare copy of its note in another folder. The copy counts only if the first folder has since changed its volume, so
-// that removing the note is still enough to give consent. The copy's first line has that folder's storage::VolumePlace.
+// that removing the note is still enough to give consent. The copy's first line has the storage::VolumePlace in which
+// the note was last written.
 
 #include <optional>
 #include <string>
@@ -16,8 +17,8 @@ struct SpareNote {
   std::string text;
 };
 
-// Call it after the note with this `text` has been written.
-absl::Status WriteSpareNote(const Config& config, const std::string& text);
+// Writes the note of this `name`, and then its copy. Returns only the note's error.
+absl::Status WriteNoteAndSpare(const Config& config, const std::string& name, const std::string& text);
 
 // Returns nullopt if there is no copy that counts.
 std::optional<SpareNote> ReadSpareNote(const Config& config);

@@ -19,6 +19,7 @@
 #include "server/member/start/other_paths.h"
 #include "server/member/start/spare_note.h"
 #include "storage/cache_folder.h"
+#include "storage/volume_pin.h"
 
 namespace keel::server {
 namespace {
@@ -38,9 +39,8 @@ absl::Status WriteVolumeNote(const Config& config, const VolumeNote& note) {
        << std::quoted(note.peer_urls) << " " << std::quoted(note.ports) << " " << std::quoted(note.real_dir) << "\n";
   for (const storage::VolumePlace& place : note.places) text << place << "\n";
   for (const auto& [name, directory_id] : note.members) text << std::quoted(name) << " " << directory_id << "\n";
-  absl::Status written = storage::WriteCacheFile(NoteNameOf(config), text.str());
+  absl::Status written = WriteNoteAndSpare(config, NoteNameOf(config), text.str());
   if (written.ok()) MakeNoteTip(config);
-  WriteSpareNote(config, text.str()).IgnoreError();  // Only a second accident would need it.
   return written;
 }
 
@@ -249,6 +249,8 @@ void NoteVolumes(const Config& config, const storage::MemberIdentity& identity, 
     if (!place.has_value()) return;
     note.places[i] = *place;
   }
+  // After a mount during the start, these are the places of other files, so the former note must stay.
+  if (!storage::VolumePin::Check(config.data_dir).ok()) return;
   // A failure is no warning, because a container often has no other place to write in, and its volumes are never late.
   if (const absl::Status written = WriteVolumeNote(config, note); !written.ok()) {
     KEEL_LOG_INFO(
@@ -268,10 +270,11 @@ void NoteProgress(const Config& config, const storage::MemberIdentity& identity,
                   const joining::Ancestry& ancestry) {
   std::optional<VolumeNote> note = ReadNoteOrSpare(config);
   if (!note.has_value() || note->directory_id != identity.directory_id) return;
-  const bool is_spare = note->path != storage::CachePathOf(NoteNameOf(config));
-  if (Advance(store, ancestry, &*note) || is_spare)
-    WriteVolumeNote(config, *note).IgnoreError();  // The next call tries again.
-  if (is_spare) NotePath(config, identity.directory_id);
+  const bool has_folder_changed = ReadSpareNote(config).has_value();
+  const bool has_advanced = Advance(store, ancestry, &*note);
+  // After a failure, the next call tries again.
+  if ((has_advanced || has_folder_changed) && WriteVolumeNote(config, *note).ok() && has_folder_changed)
+    NotePath(config, identity.directory_id);
 }
 
 void NoteExchange(const Config& config, VolumeNote note) {

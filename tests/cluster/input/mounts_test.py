@@ -38,6 +38,35 @@ def among_mounts_of(process):
     return "nsenter", f"--target={process.pid}", "--user", "--mount", "--preserve-credentials", "--wd"
 
 
+class HeldFile:
+    """Puts a pipe in the place of a file, so that a test can act while a process reads that file."""
+
+    def __init__(self, path):
+        self.path, self.text, self.pipe = path, read(path), None
+        self.replace(os.mkfifo)
+
+    def replace(self, make):
+        make(self.path + ".next")
+        os.rename(self.path + ".next", self.path)
+        if self.pipe is not None:
+            with self.pipe:
+                self.pipe.write(self.text)
+
+    def await_reader(self):
+        def connect():
+            with contextlib.suppress(OSError):  # The pipe has no reader yet.
+                return os.open(self.path, os.O_WRONLY | os.O_NONBLOCK)
+
+        self.pipe = os.fdopen(eventually(connect), "w")
+
+    def await_next_reader(self):
+        self.replace(os.mkfifo)
+        self.await_reader()
+
+    def release(self):
+        self.replace(lambda path: write(path, self.text))
+
+
 class Mounts(Case):
     def setUp(self):
         super().setUp()
@@ -338,29 +367,60 @@ class Mounts(Case):
         self.inside(server, "mount", "--bind", "rehearsal", server.name)
         self.await_reason(server, "Either choice")
 
+    def start_before_volume(self, first, notes):
+        """Makes a cluster on `volume`, and starts another in `place`. Returns the member, its host and its environment."""
+        for folder in "place", "early", "volume":
+            os.mkdir(folder)
+        server, env = Server(self, "--data-dir=volume/data"), {"CACHE_DIRECTORY": os.path.abspath(notes)}
+        self.assertTrue(server.start(env={"CACHE_DIRECTORY": os.path.abspath("former host")}), server.log())
+        server.do("put", "a", "real")
+        server.stop()
+
+        host = self.host(first)
+        server.set("--data-dir=place/data")
+        self.assertTrue(server.start(*host, env=env), server.log())
+        server.do("put", "a", "early")
+        return server, host, env
+
+    def choose_late_volume(self, server, host):
+        must(*host, "rm", self.await_reason(server, r"Either choice.* or remove (\S+) to keep")[1])
+        eventually(lambda: server.ctl("get", "a").text == "a\nreal\n")
+        server.stop()
+
     def test_a_late_volume_gets_the_choice_although_it_covers_the_note(self):
         firsts = "", "--bind early place", "-t tmpfs none place"
         for first, notes, restarts in itertools.product(firsts, ("place/notes", "notes"), (False, True)):
             with self.subTest(first=first, notes=notes, restarts=restarts), contextlib.chdir(tempfile.mkdtemp(dir=os.getcwd())):
-                for folder in "place", "early", "volume":
-                    os.mkdir(folder)
-                server, env = Server(self, "--data-dir=volume/data"), {"CACHE_DIRECTORY": os.path.abspath(notes)}
-                self.assertTrue(server.start(env={"CACHE_DIRECTORY": os.path.abspath("former host")}), server.log())
-                server.do("put", "a", "real")
-                server.stop()
-
-                host = self.host(first)
-                server.set("--data-dir=place/data")
-                self.assertTrue(server.start(*host, env=env), server.log())
-                server.do("put", "a", "early")
+                server, host, env = self.start_before_volume(first, notes)
                 if restarts:
                     server.stop()
                 must(*host, "mount", "--bind", "volume", "place")
                 if restarts:
                     server.launch(*host, env=env)
-                must(*host, "rm", self.await_reason(server, r"Either choice.* or remove (\S+) to keep")[1])
-                eventually(lambda server=server: server.ctl("get", "a").text == "a\nreal\n")
+                self.choose_late_volume(server, host)
+
+    def test_a_late_volume_gets_the_choice_although_the_note_cannot_be_written_there(self):
+        server, host, _ = self.start_before_volume("", "place/notes")
+        write("volume/notes", "This file is in the way of the folder.")
+        must(*host, "mount", "--bind", "volume", "place")
+        self.choose_late_volume(server, host)
+
+    def test_a_volume_that_comes_during_the_start_gets_the_choice(self):
+        for passed_reads in range(3):
+            with self.subTest(passed_reads), contextlib.chdir(tempfile.mkdtemp(dir=os.getcwd())):
+                server, host, env = self.start_before_volume("", "notes")
                 server.stop()
+                [path] = glob.glob("notes/*.volume")
+                note, recorded_at = HeldFile(path), os.stat("place/data/JOIN").st_mtime_ns
+                server.launch(*host, env=env)
+                note.await_reader()
+                while os.stat("place/data/JOIN").st_mtime_ns == recorded_at:
+                    note.await_next_reader()
+                for _ in range(passed_reads):
+                    note.await_next_reader()
+                must(*host, "mount", "--bind", "volume", "place")
+                note.release()
+                self.choose_late_volume(server, host)
 
     def test_a_member_waits_for_a_volume_that_is_missing_together_with_its_note(self):
         for notes in "place", "second place":
