@@ -657,6 +657,9 @@ class PartlyArchivingTest(ArchiveCase):
         (restored,) = self.members(1, "--restore-from=archive", size=1)
         restored.launch()
         self.says(restored, f"lacks writes at revision {reached},")
+        first = run(KEELCTL, "archive", "accept-loss", "archive")
+        self.assertRegex(first.text, f"nothing was accepted.* lacks writes at revision {reached},")
+        self.assertEqual((first.returncode, glob.glob("archive/*.accepted")), (1, []))
         must(KEELCTL, "archive", "accept-loss", "archive")
         self.assertTrue(self.has(restored, "new"))
 

@@ -46,7 +46,8 @@ def set_aside():
 
 
 def accept_any_loss(archive="archive"):
-    return run(KEELCTL, "archive", "accept-loss", archive).returncode == 0
+    """A loss that has no note yet takes two runs."""
+    return any(run(KEELCTL, "archive", "accept-loss", archive).returncode == 0 for _ in range(2))
 
 
 def prune_with_consent(archive="archive", retention="1ms"):

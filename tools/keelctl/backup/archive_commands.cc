@@ -221,24 +221,27 @@ Outcome RunArchivePrune(Context& context, const ArchiveFlags& flags) {
   return Outcome::Ok();
 }
 
-// A restore also refuses a loss that no member has noted.
-absl::StatusOr<std::vector<server::archive::LossNote>> AcceptUnnotedLoss(const server::archive::Location& dir) {
-  KEEL_ASSIGN_OR_RETURN(server::archive::Catalog catalog,
-                        ScanArchive(dir, [](const auto&) { return server::archive::Checked::kHeader; }));
-  KEEL_RETURN_IF_ERROR(NoteLostBranches(dir, absl::Now(), &catalog));
-  return AcceptLastLoss(dir);
+// A restore also refuses a loss that no member has noted. The operator may not have seen that loss, for example when
+// repeating the command, so it is only noted here.
+Outcome ReportUnnotedLoss(const server::archive::Location& dir) {
+  auto catalog = ScanArchive(dir, [](const auto&) { return server::archive::Checked::kHeader; });
+  if (!catalog.ok()) return Outcome::Of(catalog.status());
+  if (const absl::Status noted = NoteLostBranches(dir, absl::Now(), &*catalog); !noted.ok()) return Outcome::Of(noted);
+  if (const auto open = OpenLosses(catalog->losses); !open.empty()) {
+    return {kExitError, absl::StrCat("nothing was accepted, because this loss had no note yet: ", LossText(open.back()),
+                                     "; restore those writes if you need them (docs/outage.md), then run this command "
+                                     "again")};
+  }
+  return {kExitError, absl::StrCat("no loss in ", dir.name(),
+                                   " awaits your consent; if `keelctl doctor` still reports one after 30 s, name the "
+                                   "--archive-dir of that member, and check that it can write there")};
 }
 
 Outcome RunArchiveAcceptLoss(Context& context, const ArchiveFlags& flags) {
   if (Outcome refused = flags.CheckDir(); refused.code != kExitOk) return refused;
-  auto notes = server::archive::AcceptLastLoss(flags.archive());
-  if (notes.ok() && notes->empty()) notes = AcceptUnnotedLoss(flags.archive());
+  const auto notes = server::archive::AcceptLastLoss(flags.archive());
   if (!notes.ok()) return Outcome::Of(notes.status());
-  if (notes->empty()) {
-    return {kExitError, absl::StrCat("no loss in ", flags.archive(),
-                                     " awaits your consent; if `keelctl doctor` still reports one after 30 s, name the "
-                                     "--archive-dir of that member, and check that it can write there")};
-  }
+  if (notes->empty()) return ReportUnnotedLoss(flags.archive());
   for (const server::archive::LossNote& note : *notes)
     context.out << (note.is_accepted ? "accepted: " : "still held: ") << LossText(note) << "\n";
   return Outcome::Ok();
