@@ -47,6 +47,10 @@ struct Branch {
   bool is_rewound = false;  // Its writer was set back with its memory, and has gone on.
   // This is set if it is rewound, or has a client's write that no recovery has given up. A contested history has none.
   std::optional<LossNote> loss = std::nullopt;
+
+  bool awaits_consent(const std::vector<LossNote>& notes) const {
+    return loss.has_value() && !IsAccepted(notes, *loss);
+  }
 };
 
 // The files that one cluster has written since its founding or restore. Two members share a history if a file of one

@@ -1,6 +1,7 @@
 #include "server/upkeep/archive/known_log.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include "server/cluster/joining/layout.h"
 #include "server/cluster/peer/ancestry.h"
@@ -12,11 +13,10 @@ namespace {
 constexpr int kPastTermsMax = 1024;
 constexpr size_t kPastAncestryBytesMax = 56u << 10;
 
-// A restore begins a log, and gives up no part of it.
-std::vector<joining::Rollback> ConsentsIn(const joining::Past& past) {
-  std::vector<joining::Rollback> consents(past.consents().begin(), past.consents().end());
-  std::erase_if(consents, [](const joining::Rollback& each) { return each.id() == 0; });
-  return consents;
+// Decodes what DescribeLastWrite() has returned.
+std::optional<joining::Ancestry> LastWriteIn(const FileHeader& file) {
+  joining::Ancestry write;
+  return write.ParseFromString(file.last_write) && write.terms_size() == 1 ? std::optional(write) : std::nullopt;
 }
 
 }  // namespace
@@ -40,6 +40,12 @@ joining::Past PastIn(const FileHeader& file) {
   joining::Past past;
   if (!past.ParseFromString(file.past)) past.Clear();
   return past;
+}
+
+std::vector<joining::Rollback> ConsentsIn(const joining::Past& past) {
+  std::vector<joining::Rollback> consents(past.consents().begin(), past.consents().end());
+  std::erase_if(consents, [](const joining::Rollback& each) { return each.id() == 0; });
+  return consents;
 }
 
 joining::Marks MarksIn(const FileHeader& file) {
@@ -77,16 +83,14 @@ std::string DescribeLastWrite(uint64_t index, const joining::Ancestry& ancestry,
 }
 
 uint64_t LastWriteIndexOf(const FileHeader& file) {
-  joining::Ancestry write;
-  const bool is_known = write.ParseFromString(file.last_write) && write.terms_size() == 1;
-  return is_known ? EndOf(write).index.value() : file.last.position.index;
+  const std::optional<joining::Ancestry> write = LastWriteIn(file);
+  return write.has_value() ? EndOf(*write).index.value() : file.last.position.index;
 }
 
 bool HasWritesOf(const joining::Ancestry& ancestry, const FileHeader& file) {
-  joining::Ancestry write;
-  return write.ParseFromString(file.last_write) && write.terms_size() == 1 &&
-         HasEntry(ancestry, EndOf(write), write.terms(0).leader_process()) &&
-         !FindFork(write.marks(), ancestry.marks()).has_value();
+  const std::optional<joining::Ancestry> write = LastWriteIn(file);
+  return write.has_value() && HasEntry(ancestry, EndOf(*write), write->terms(0).leader_process()) &&
+         !FindFork(write->marks(), ancestry.marks()).has_value();
 }
 
 bool HasNews(joining::Past earlier, joining::Past later) {

@@ -64,8 +64,7 @@ absl::Status CheckHasNoOpenLoss(const History& history, const Catalog& catalog) 
     }
   }
   for (const Branch& branch : history.branches | std::views::reverse) {
-    if (branch.loss.has_value() && !IsAccepted(catalog.losses, *branch.loss))
-      return refusal(*branch.loss, "--history " + IdText(branch.id));
+    if (branch.awaits_consent(catalog.losses)) return refusal(*branch.loss, "--history " + IdText(branch.id));
   }
   return absl::OkStatus();
 }

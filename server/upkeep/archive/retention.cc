@@ -72,7 +72,7 @@ absl::Status CheckHeaders(const Location& dir, History* history, absl::FunctionR
 // Leaves a note of each loss that the operator has not accepted, and adds it to `notes`.
 absl::Status NoteLosses(const Location& dir, const std::vector<Branch>& branches, std::vector<LossNote>* notes) {
   for (const Branch& branch : branches) {
-    if (!branch.loss.has_value() || IsAccepted(*notes, *branch.loss)) continue;
+    if (!branch.awaits_consent(*notes)) continue;
     KEEL_RETURN_IF_ERROR(WriteLossNote(dir, *branch.loss));
     notes->push_back(*branch.loss);
   }

@@ -53,7 +53,7 @@ Life LifeOf(const History& history, const History& last, const Catalog& catalog,
   const Position& first = std::ranges::min(files, {}, FirstIndex)->header.first.position;
   const ArchiveFile* const end = std::ranges::max(files, {}, EndIndex);
   const auto is_lost = [&catalog](const Branch& branch) {
-    return branch.is_rival || (branch.loss.has_value() && !IsAccepted(catalog.losses, *branch.loss));
+    return branch.is_rival || branch.awaits_consent(catalog.losses);
   };
   Life life{.id = history.id,
             .began = std::min(BeginOfHistory(history), BeginTime(std::ranges::min(files, {}, BeginTime))),
