@@ -212,13 +212,7 @@ absl::Duration Lookout::Step() {
     noted_at_ = now;
     NoteProgress(config_, data_.identity, *data_.store, data_.ancestry->Get());
   }
-  seed_watch_.Observe(
-      {.leads = !config_.join.empty() && parts_.member->node->leader().value() == data_.identity.member_id,
-       .cluster_id = data_.identity.cluster_id,
-       .members = data_.store->members(),
-       .misses_member = MissesMember(),
-       .seeds = inquiry_.peers().seeds()},
-      now);
+  seed_watch_.Observe(FactsOfSeeds(), now);
   if (now >= next_look_at_former_urls_) {
     next_look_at_former_urls_ = now + kFormerUrlsInterval;
     LookForSecondLeader();
@@ -292,6 +286,15 @@ absl::Duration Lookout::SurveyInterval() const {
   if (data_.join_file->record().has_recovery()) return kSurveyIntervalForRivals;
   // With --join, the volume of a member that leads alone may be that of another cluster.
   return config_.join.empty() ? absl::InfiniteDuration() : kSurveyIntervalAlone;
+}
+
+SeedWatch::Facts Lookout::FactsOfSeeds() {
+  if (config_.join.empty() || parts_.member->node->leader().value() != data_.identity.member_id) return {};
+  return {.leads = true,
+          .cluster_id = data_.identity.cluster_id,
+          .members = data_.store->members(),
+          .misses_member = MissesMember(),
+          .seeds = inquiry_.peers().seeds()};
 }
 
 bool Lookout::SeeksLeaderProcess() const {

@@ -63,6 +63,7 @@ class Lookout {
   bool SeeksLeaderProcess() const;
   bool IsConnected(uint64_t member_id) const;
   bool MissesMember() const;
+  SeedWatch::Facts FactsOfSeeds();
   uint64_t RefusedId() const;
   // Returns true if this member's flags would let it found a second cluster alone, should it lose its directory.
   bool CouldFoundAlone() const;
