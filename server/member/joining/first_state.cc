@@ -44,7 +44,7 @@ absl::StatusOr<Restored> RestoreSource(const RestoreOptions& options, const Conf
   KEEL_ASSIGN_OR_RETURN(const archive::Catalog catalog, ListArchive(options.file, archive::Checked::kHeader));
   if (is_bucket && catalog.histories.empty()) return RestoreSnapshot(options);  // The URL may name a backup.
   ArchiveRestoreOptions newest{.archive_dir = options.file, .selection = {.needs_consent = true}, .member = options};
-  if (!catalog.histories.empty()) newest.selection.history = absl::StrCat(absl::Hex(LastInUse(catalog).id));
+  if (!catalog.histories.empty()) newest.selection.history = archive::IdText(LastInUse(catalog).id);
   if (catalog.histories.size() > 1) {
     KEEL_RETURN_IF_ERROR(CheckIsLast(LastInUse(catalog), catalog));
     if (!config.repeat_restore) KEEL_RETURN_IF_ERROR(CheckPassesOverNone(LastInUse(catalog), catalog));

@@ -31,8 +31,10 @@ struct Life {
   int64_t start = 0;   // It has served from this revision on, which is behind the skip of a restore.
   int64_t highest = 0;
   uint64_t last_write = 0;
-  bool has_known_end = true;  // No later file is unusable, and no other branch has writes that it has lost.
-  bool is_given_up = false;   // The operator has accepted that the last cluster lacks it.
+  bool is_unused = false;                 // No client has written to it, not even to its users or leases.
+  bool has_known_end = true;              // No later file is unusable, and no other branch has writes that it has lost.
+  bool is_given_up = false;               // The operator has accepted that the last cluster lacks it.
+  std::vector<std::string> choices = {};  // These flags restore it, or a branch with writes that it has lost.
 
   bool has_had_keys() const { return highest > 1; }
   bool is_idle() const { return highest == start; }
@@ -47,14 +49,28 @@ void NoteSkipOfRestore(const joining::Past& past, const std::vector<Life>& earli
   life->start = skip->revision();
 }
 
+// Returns true if the `files` show that no entry after `index` is a client's write. A member that has joined by a
+// snapshot knows only the entries behind that.
+bool HasNoWriteAfter(uint64_t index, const FileList& files) {
+  for (const ArchiveFile* const file : files) {
+    if (LastWriteIndexOf(file->header) <= index) index = std::max(index, EndIndex(file));
+  }
+  return index >= EndIndex(files.back());
+}
+
+std::string ChoiceText(uint64_t id, absl::Time end) {
+  return absl::StrCat("--history=", IdText(id), " (until ", TimeText(end), ")");
+}
+
 // REQUIRES: the history has a usable file.
 Life LifeOf(const History& history, const History& last, const Catalog& catalog, const std::vector<Life>& earlier) {
   const FileList files = UsableFilesOf(history);
   const Position& first = std::ranges::min(files, {}, FirstIndex)->header.first.position;
   const ArchiveFile* const end = std::ranges::max(files, {}, EndIndex);
-  const auto is_lost = [&catalog](const Branch& branch) {
-    return branch.is_rival || branch.awaits_consent(catalog.losses);
-  };
+  std::vector<std::string> lost;
+  for (const Branch& branch : history.branches) {
+    if (branch.is_rival || branch.awaits_consent(catalog.losses)) lost.push_back(ChoiceText(branch.id, branch.until));
+  }
   Life life{.id = history.id,
             .began = std::min(BeginOfHistory(history), BeginTime(std::ranges::min(files, {}, BeginTime))),
             .ended = LastMomentOf(history).time,
@@ -63,9 +79,12 @@ Life LifeOf(const History& history, const History& last, const Catalog& catalog,
             .start = first.revision,
             .highest = HighestRevisionOf(history),
             .last_write = LastWriteIndexOf(end->header),
-            .has_known_end = history.files.back().name.last_index <= EndIndex(end) &&
-                             std::ranges::none_of(history.branches, is_lost),
-            .is_given_up = IsAccepted(catalog.losses, last.cluster_id, end->header)};
+            .is_unused = HasNoWriteAfter(first.index, files),
+            .has_known_end = history.files.back().name.last_index <= EndIndex(end) && lost.empty(),
+            .is_given_up = IsAccepted(catalog.losses, last.cluster_id, end->header),
+            .choices = lost};
+  // A restore refuses the history's own id while it has lost writes.
+  life.choices.push_back(ChoiceText(lost.empty() ? history.id : IdOfKeptBranch(history), life.ended));
   NoteSkipOfRestore(LastPastOf(history), earlier, &life);
   return life;
 }
@@ -99,9 +118,9 @@ std::vector<const Life*> FindSettled(const Life& last, const std::vector<Life>& 
   return settled;
 }
 
-// A restored cluster that has changed no key matters only if no other one has what it has loaded.
+// A restored cluster to which no client has written matters only if no other one has what it has loaded.
 bool IsSpareCopy(const Life& life, const std::vector<Life>& lives, const std::vector<const Life*>& settled) {
-  if (!life.is_idle() || !life.has_known_end) return false;
+  if (!life.is_idle() || !life.is_unused || !life.has_known_end) return false;
   return std::ranges::any_of(lives, [&](const Life& other) {
     const bool is_earlier = other.began < life.began;
     if (is_earlier && other.highest == life.loaded) return true;
@@ -150,13 +169,13 @@ absl::Status CheckPassesOverNone(const History& last, const Catalog& catalog) {
   std::vector<std::string> choices;
   for (const Life& life : lives) {
     if (!life.has_had_keys() || absl::c_linear_search(settled, &life) || IsSpareCopy(life, lives, settled)) continue;
-    choices.push_back(absl::StrCat("--history=", IdText(life.id), " (until ", TimeText(life.ended), ")"));
+    choices.insert(choices.end(), life.choices.begin(), life.choices.end());
   }
   if (choices.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "the cluster ", IdText(last.id), " has written last, but ",
-      own->has_had_keys() ? "has served for less than a day" : "has never had a key",
-      " since another one whose writes it may lack, as after a rehearsal or a start by mistake. A restore keeps the "
+      own->has_had_keys() ? "has served for less than a day since another one ended" : "has never had a key",
+      ". It may lack the writes of another cluster, as after a rehearsal or a start by mistake. A restore keeps the "
       "writes of only one, so compare them with `keelctl archive status`. The last one has changed ",
       own->is_idle() ? "no key" : "keys of its own",
       "; to keep it, add --repeat-restore for one start. To keep another one instead, restore one member with `keelctl "

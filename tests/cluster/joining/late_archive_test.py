@@ -685,6 +685,54 @@ class PartlyArchivingTest(ArchiveCase):
             restored.set("--repeat-restore")
             self.assertTrue(self.has(*self.launch(restored), "early" if is_rehearsal else "session"))
 
+    def test_restore_from_passes_over_a_rehearsal_only_if_no_client_has_written_to_it(self):
+        (a,) = self.launch(*self.static(1, *by_command()))
+        self.archive(a, "early")
+        a.do("snapshot", "save", "backup")
+        a.stop()
+
+        def rehearse(size, *command):
+            members = self.static(size, f"--archive-command={a.settings['archive-command']}", FLAGS[1])
+            for member in members:
+                must(KEELCTL, "snapshot", "restore", "backup", "--advance-revision", *restore_flags(member))
+            self.launch(*members)
+            if command:
+                members[0].do(*command)
+            self.archive(members[0], "new", 0)
+            for member in members:
+                member.stop()
+
+        rehearse(3)
+        rehearse(1)
+        (restored,) = self.launch(*self.members(1, "--restore-from=archive", size=1))
+        self.assertTrue(self.has(restored, "early"))
+        rehearse(1, "role", "add", "readers")
+        with_role = json.loads(must(KEELCTL, "archive", "status", "archive", "-w", "json"))["histories"][-1]["id"]
+        rehearse(1)
+        (restored,) = self.members(1, "--restore-from=archive", size=1, first=1)
+        restored.launch()
+        self.says(restored, f"--advance-revision` and --history={with_role} ")
+
+    def test_restore_from_names_the_lost_branch_of_an_earlier_cluster(self):
+        (a,) = self.launch(*self.static(1, *by_command()))
+        self.archive(a, "early")
+        copy(a)
+        self.archive(a, "kept", 5)
+        a.stop()
+        self.archive(*self.launch(*without_notes(a)), "new")
+        a.stop()
+        _, last = self.choices()
+        self.assertIn("needs " + last.replace("=", " "), run(KEELCTL, "archive", "status", "archive").text)
+        (b,) = self.static(1, f"--archive-command={a.settings['archive-command']}", FLAGS[1])
+        must(KEELCTL, "restore", "--from=archive", "--advance-revision", last, *restore_flags(b))
+        self.archive(*self.launch(b), "later")
+        b.stop()
+        (restored,) = self.members(1, "--restore-from=archive", size=1)
+        restored.launch()
+        self.says(restored, "To keep another one instead")
+        advised = dict.fromkeys(re.findall(r"--history=\w+", restored.log()))
+        self.assertEqual([self.restored_keys(each) for each in advised], [["early", "kept"], ["early", "new"]])
+
     def test_restore_from_goes_on_from_a_backup_that_lacks_only_a_restart(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
         self.archive(a, "early")

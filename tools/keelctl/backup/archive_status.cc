@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "server/upkeep/archive/branches.h"
 #include "server/upkeep/archive/file_facts.h"
 #include "tools/keelctl/json_line.h"
 #include "tools/keelctl/text.h"
@@ -101,8 +102,11 @@ std::string RemarkOn(const archive::History& history, const archive::Catalog& ca
   if (IsRival(history, catalog)) return "; one of two contested sides";
   if (history.is_caught_up_with) return "; abandoned by a member that was set back; the cluster has these writes";
   if (history.is_abandoned) return "; abandoned, because the cluster has gone on from an earlier state";
-  if (!history.is_contested()) return "";
-  return "; the other contested side, which needs --history " + archive::IdText(history.contested_id);
+  if (history.is_contested())
+    return "; the other contested side, which needs --history " + archive::IdText(history.contested_id);
+  const auto is_lost = [&catalog](const archive::Branch& branch) { return branch.awaits_consent(catalog.losses); };
+  if (std::ranges::none_of(history.branches, is_lost)) return "";
+  return "; it has lost writes, so it needs --history " + archive::IdText(IdOfKeptBranch(history));
 }
 
 }  // namespace

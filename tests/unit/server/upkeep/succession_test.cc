@@ -5,6 +5,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "proto/joining.pb.h"
+#include "server/cluster/peer/ancestry.h"
 #include "server/upkeep/archive/files.h"
 #include "server/upkeep/archive/known_log.h"
 
@@ -20,6 +21,7 @@ class SuccessionTest : public ::testing::Test {
   Position Serve(Position from, int writes) {
     const uint64_t id = catalog_.histories.size() + 1;
     catalog_.histories.push_back({.id = id, .cluster_id = 9});
+    last_writes_[id] = from.index;
     AddPiece(id, from, from);
     return Resume(id, writes);
   }
@@ -44,9 +46,15 @@ class SuccessionTest : public ::testing::Test {
   Position Resume(uint64_t id, int writes, absl::Duration later = absl::Minutes(1)) {
     const Position from = EndOfCluster(id);
     now_ += later;
+    if (writes > 0) last_writes_[id] = from.index + writes + 1;
     AddPiece(id, from, {from.index + writes + 1, from.term, from.revision + writes});
     now_ += absl::Minutes(1);
     return EndOfCluster(id);
+  }
+
+  void AddUser(uint64_t id) {
+    last_writes_[id] = EndOfCluster(id).index + 1;
+    Resume(id, 0);
   }
 
   // Returns the clusters that the refusal offers in the place of the last one.
@@ -67,15 +75,19 @@ class SuccessionTest : public ::testing::Test {
 
   void AddPiece(uint64_t id, Position from, Position to) {
     std::vector<ArchiveFile>& files = catalog_.histories[id - 1].files;
+    joining::Ancestry write;
+    *write.add_terms() = TermOf({raft::Term(1), raft::Index(last_writes_[id])}, id);
     const FileHeader header{.origin = {.cluster_id = 9, .directory_id = id},
                             .sequence = files.size(),
                             .first = files.empty() ? Moment{from, now_} : files.back().header.last,
                             .last = {to, now_ += absl::Seconds(1)},
-                            .past = PastOf({}, layouts_[id]).SerializeAsString()};
+                            .past = PastOf({}, layouts_[id]).SerializeAsString(),
+                            .last_write = write.SerializeAsString()};
     files.push_back({.name = FileName::Of(header), .checked = Checked::kHeader, .header = header});
   }
 
   std::map<uint64_t, joining::Layout> layouts_;
+  std::map<uint64_t, uint64_t> last_writes_;
   absl::Time now_ = absl::FromUnixSeconds(1'700'000'000);
 };
 
@@ -102,6 +114,17 @@ TEST_F(SuccessionTest, RehearsalsAndTheirRestoresDoNotReplaceTheClusterOrPassFor
   Found(0);
   EXPECT_EQ(Offered(), Numbers{1});
   Restore(end, 1);
+  EXPECT_EQ(Offered(), Numbers());
+}
+
+TEST_F(SuccessionTest, ARestoreThatHasChangedOnlyUsersIsNoRehearsal) {
+  const Position backup = Found(2);
+  Restore(backup, 0);
+  AddUser(2);
+  const Position end = Resume(2, 0);
+  Restore(backup, 0);
+  EXPECT_EQ(Offered(), Numbers{2});
+  Restore(end, 0);
   EXPECT_EQ(Offered(), Numbers());
 }
 
