@@ -192,12 +192,15 @@ bool IsIdleBehind(const Fellows& side, const Fellows& other) {
   if (holder == nullptr || since == Tenure::kNever) return false;
   // A token or a flag alone stops no majority that serves.
   if (holder->founding_id() != member.founding_id() && IsOnlyVoter(*holder)) return false;
+  // A member that was killed early in a term may have the newest log, and yet not have saved when that term began.
+  joining::Ancestry theirs = holder->ancestry();
+  for (const joining::Standing* const each : other.all()) theirs = MergeAncestries(each->ancestry(), theirs);
   uint64_t earlier_index = 0;
-  for (const joining::Ancestry::Term& term : holder->ancestry().terms()) {
+  for (const joining::Ancestry::Term& term : theirs.terms()) {
     if (term.began_at() != 0 && term.began_at() < since) earlier_index = term.last_index();
   }
   const auto is_idle_behind = [&](const joining::Standing* each) {
-    const auto agrees = [&](uint64_t index) { return AgreeUpTo(index, each->ancestry(), holder->ancestry()); };
+    const auto agrees = [&](uint64_t index) { return AgreeUpTo(index, each->ancestry(), theirs); };
     const bool has_consent = each->rollback_index() != 0 && !each->rollback_is_unasked();
     if (each->waits()) return true;
     return HasNoWriteBeyond(*each, *holder) && WithinAncestry(each->written_index(), *each) < earlier_index &&

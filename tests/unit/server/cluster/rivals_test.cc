@@ -71,6 +71,17 @@ TEST_F(IdleSideTest, ItStopsForAMajorityThatWaitsAndRemembersThat) {
   }
 }
 
+TEST_F(IdleSideTest, ItStopsIfAnyMemberOfTheMajorityKnowsWhenThatHasGoneOn) {
+  for (Standing& killed : current_) {
+    const Standing before = killed;
+    killed.mutable_ancestry()->mutable_terms(1)->clear_began_at();
+    EXPECT_TRUE(RetiredStop()) << killed.member_id();
+    killed = before;
+  }
+  CutAncestry(10, current_[1].mutable_ancestry());
+  EXPECT_TRUE(RetiredStop());
+}
+
 TEST_F(IdleSideTest, ItsLastMemberStopsWithoutALeader) {
   retired_[0].set_has_leader(false);
   retired_[1] = {};
