@@ -84,6 +84,8 @@ class RealServer(S3Case):
             each.set(f"--join={addresses}", "--cluster-size=3", "--join-secret-file=data.key", "--listen-peer-urls=https://127.0.0.1:{peer}")
         self.start_all(joining)
         self.assertEqual(json.loads(joining[2].do("get", "--prefix", KEY, "-wjson"))["kvs"], pairs)
+        for each in joining:
+            each.kill()  # A running member renames files while they are searched, and a clean stop removes some.
         self.assertEqual(run("grep", "-rlF", "-e", KEY, "-e", VALUE, *(each.name for each in joining)).text, "")
 
     def test_the_server_is_killed_in_the_middle_of_a_base(self):

@@ -125,12 +125,15 @@ class DeletedFilesTest(OutageCase):
         self.wait(fails_to_append)
         self.wait(lambda: "restarting the member" in a.log() or a.process.poll() is not None)
         self.assertIsNone(a.process.poll())
+        kill(a)
         must("grep", "-rqF", "kept", f"{a.name}/state")
 
     def test_the_state_keeps_the_writes_of_a_log_that_an_older_copy_replaces(self):
         for accident in "cp -a old/. {0}", "mv {0} gone && mv old {0}":
             (a,) = self.launch(*self.static(1))
+            a.pause()
             copy_tree(f"{a.name}/log", "old", dirs_exist_ok=True)
+            a.resume()
             self.put(a)
             a.pause()
             must("sh", "-c", accident.format(a.name + "/log"))

@@ -59,6 +59,7 @@ def copy_tree(source, target, **options):
             os.posix_fallocate(reserve.fileno(), 0, size)
         return shutil.copystat(file, to)
 
+    options.setdefault("ignore", shutil.ignore_patterns("*.partial"))  # A running member renames these in its archive.
     shutil.copytree(source, target, copy_function=copy_file, **options)
 
 
