@@ -53,6 +53,7 @@ MemberBook MemberBook::Found(const Founding& founding, uint64_t index, uint64_t 
   MemberBook book;
   book.cluster_id_ = founding.cluster_id;
   book.beginning_ = beginning;
+  book.layout_ = founding.layout;
   book.membership_.index = index;
   for (const MemberRecord& member : founding.members) {
     StoredMembership& groups = book.membership_;

@@ -138,6 +138,7 @@ struct StoredMembership {
 struct Founding {
   uint64_t cluster_id = 0;
   std::vector<MemberRecord> members;  // The learners among them have no vote.
+  std::string layout = {};            // See StateStore::layout().
 };
 
 struct StateSizes {
@@ -201,7 +202,7 @@ class StateStore {
   virtual std::vector<MemberRecord> members() const = 0;  // By id, ascending.
   virtual StoredMembership membership() const = 0;
   virtual std::vector<uint64_t> removed_members() const = 0;  // Ids that never return; ascending.
-  // The cluster's wanted size and its members' zones, as the server has encoded them. Refound() empties it.
+  // The cluster's wanted size and its members' zones, as the server has encoded them. Refound() replaces it.
   virtual std::string layout() const { return ""; }
   virtual std::vector<etcdserverpb::AlarmMember> alarms() const = 0;
   // Who raised an alarm that stands; nullopt: it does not.

@@ -42,6 +42,21 @@ joining::Layout LayoutOf(const storage::StateStore& store) {
   return layout;
 }
 
+joining::Layout LayoutAfterRestore(const storage::StateStore& source) {
+  joining::LoadedState loaded;
+  for (const storage::MemberRecord& member : source.members()) {
+    if (member.directory.id != 0 && loaded.directory_ids_size() < kClusterSizeMax)
+      loaded.add_directory_ids(member.directory.id);
+  }
+  loaded.set_index(source.applied().index);
+  loaded.set_revision(source.current_revision().value());
+  // A cluster whose members have never started holds only what it has loaded itself.
+  if (loaded.directory_ids().empty()) loaded = LayoutOf(source).loaded();
+  joining::Layout layout;
+  if (!loaded.directory_ids().empty()) *layout.mutable_loaded() = std::move(loaded);
+  return layout;
+}
+
 const joining::Profile& ProfileOf(const joining::Layout& layout, uint64_t member_id) {
   for (const joining::Profile& profile : layout.profiles()) {
     if (profile.member_id() == member_id) return profile;

@@ -16,6 +16,7 @@
 #include "base/links.h"
 #include "base/status_macros.h"
 #include "base/version.h"
+#include "server/cluster/joining/layout.h"
 #include "server/member/bootstrap.h"
 #include "server/member/joining/join_file.h"
 #include "server/member/restore/backup_input.h"
@@ -114,6 +115,9 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
   if (!options.with_logs.empty() && (options.loss == nullptr || options.loss->has_position))
     KEEL_RETURN_IF_ERROR(ReplayMemberLogs(options, adjust, store.get(), restored));
   if (options.after_replay) KEEL_RETURN_IF_ERROR(options.after_replay(store.get(), restored));
+  const storage::Founding founding{.cluster_id = cluster.cluster_id,
+                                   .members = cluster.members,
+                                   .layout = LayoutAfterRestore(*store).SerializeAsString()};
   KEEL_RETURN_IF_ERROR(adjust());
   // Such a distance means that the cluster has been restored or recovered since the backup.
   constexpr int64_t kLostRevisionsMax = 1'000'000'000;
@@ -124,7 +128,6 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
         "; mount the members' volumes, restore from the archive, or add --repeat-restore to give its writes up. "
         "The archive gives the cluster that wrote last; docs/outage.md, step 4, says how to undo a mistaken restore"));
   }
-  const storage::Founding founding{.cluster_id = cluster.cluster_id, .members = cluster.members};
   // A state that came from elsewhere has never been anybody's.
   KEEL_RETURN_IF_ERROR(store->bootstrapped() ? store->Refound(founding) : store->Bootstrap(founding));
   restored->cluster_id = cluster.cluster_id;

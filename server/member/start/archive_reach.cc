@@ -46,7 +46,7 @@ bool IsIdleRecoveryBehind(const archive::History& own, const archive::History& l
   };
   return own.is_abandoned && own.id == later.abandoned_id() &&
          std::ranges::any_of(UsableFilesOf(later), [&](const archive::ArchiveFile* file) {
-           return std::ranges::any_of(archive::ConsentsIn(archive::PastIn(file->header)), is_idle_and_behind);
+           return std::ranges::any_of(archive::PastIn(file->header).consents(), is_idle_and_behind);
          });
 }
 

@@ -21,7 +21,7 @@ std::optional<joining::Ancestry> LastWriteIn(const FileHeader& file) {
 
 }  // namespace
 
-joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout) {
+joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout, size_t users) {
   KeepNewestTerms(kPastTermsMax, &ancestry);
   if (ancestry.has_marks()) {
     ThinMarks(ancestry.mutable_marks());
@@ -32,7 +32,9 @@ joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout) 
   joining::Past past;
   *past.mutable_ancestry() = std::move(ancestry);
   for (const joining::Rollback& consent : ConsentsOf(layout)) *past.add_consents() = consent;
-  if (layout.rollback().id() == 0 && layout.rollback().index() != 0) *past.add_consents() = layout.rollback();
+  if (layout.has_loaded()) *past.mutable_loaded() = layout.loaded();
+  if (layout.rollback().id() == 0) past.set_start_revision(layout.rollback().revision());
+  past.set_users(std::min<size_t>(users, 2));  // Further users would be news, and make the headers larger.
   return past;
 }
 
@@ -40,12 +42,6 @@ joining::Past PastIn(const FileHeader& file) {
   joining::Past past;
   if (!past.ParseFromString(file.past)) past.Clear();
   return past;
-}
-
-std::vector<joining::Rollback> ConsentsIn(const joining::Past& past) {
-  std::vector<joining::Rollback> consents(past.consents().begin(), past.consents().end());
-  std::erase_if(consents, [](const joining::Rollback& each) { return each.id() == 0; });
-  return consents;
 }
 
 joining::Marks MarksIn(const FileHeader& file) {
@@ -112,7 +108,8 @@ KnownLog::KnownLog(joining::Ancestry ancestry, const std::vector<joining::Rollba
   }
 }
 
-KnownLog::KnownLog(const joining::Past& past) : KnownLog(past.ancestry(), ConsentsIn(past)) {}
+KnownLog::KnownLog(const joining::Past& past)
+    : KnownLog(past.ancestry(), {past.consents().begin(), past.consents().end()}) {}
 
 bool KnownLog::Lacks(const FileHeader& file, absl::Time committed_by, uint64_t last_index) const {
   const Position& end = file.last.position;

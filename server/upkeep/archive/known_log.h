@@ -13,13 +13,10 @@
 namespace keel::server::archive {
 
 // The result fits into a header, so it may lack the oldest terms.
-joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout);
+joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout, size_t users);
 
 // Returns an empty one if the header has none that can be decoded.
 joining::Past PastIn(const FileHeader& file);
-
-// Returns the rollbacks that have given writes up. That of a restore is left out, because it begins the log.
-std::vector<joining::Rollback> ConsentsIn(const joining::Past& past);
 
 // Returns the header's marks up to its last entry, with those of its past.
 joining::Marks MarksIn(const FileHeader& file);

@@ -17,6 +17,7 @@
 #include "server/upkeep/archive/body_codec.h"
 #include "server/upkeep/archive/catalog.h"
 #include "server/upkeep/archive/known_log.h"
+#include "storage/state/auth_book.h"
 #include "storage/state/medium.h"
 
 namespace keel::server::archive {
@@ -190,7 +191,9 @@ Origin Sealer::OwnOrigin() const {
   return origin;
 }
 
-joining::Past Sealer::OwnPast() const { return PastOf(options_.ancestry(), LayoutOf(*parts_.store)); }
+joining::Past Sealer::OwnPast() const {
+  return PastOf(options_.ancestry(), LayoutOf(*parts_.store), parts_.store->auth()->user_count());
+}
 
 // Adds what the header says about its writer.
 void Sealer::Sign(const joining::Past& past, FileHeader* header) const {

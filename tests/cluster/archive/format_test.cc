@@ -108,7 +108,10 @@ TEST(ArchiveFormatTest, TheLargestPastFitsIntoAHeader) {
     if (index % 50 == 0) SetAnchor(index, index, ancestry.mutable_marks());
   }
   FileHeader header{.origin = {.member_name = std::string(255, 'n'), .member_directories = std::vector<uint64_t>(256)}};
-  header.past = PastOf(ancestry, layout).SerializeAsString();
+  for (int i = 0; i < 9; ++i) layout.mutable_loaded()->add_directory_ids(UINT64_MAX);
+  layout.mutable_loaded()->set_index(UINT64_MAX);
+  layout.mutable_loaded()->set_revision(INT64_MAX);
+  header.past = PastOf(ancestry, layout, 2).SerializeAsString();
   header.marks = std::string(size_t{128} * 18, 'm');  // An end has two marks for each bit of its index.
   header.last_write = header.marks + std::string(64, 'w');
   EXPECT_LT(EncodeHeader(header).size(), kHeaderBytesMax);

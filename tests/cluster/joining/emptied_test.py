@@ -165,6 +165,45 @@ class ArchivesTest(OutageCase):
         must(KEELCTL, "restore", "--from=archive", branch, *restore_flags(restored))
         self.assertTrue(self.has(*self.launch(restored)))
 
+    def test_a_restore_tells_the_backup_of_an_unrelated_cluster_from_the_own_one(self):
+        (staging,) = self.launch(*self.static(1))
+        for number in range(20):
+            staging.call("kv/put", key=b64(f"k{number}"))
+        staging.do("snapshot", "save", "unrelated")
+        lose(staging)
+        for backup in "own", "unrelated":
+            archive = f"archive-{backup}"
+            (a,) = self.launch(*self.members(1, f"--archive-dir={archive}", "--archive-interval=100ms", size=1))
+            self.archive(a)
+            a.do("snapshot", "save", "own")
+            a.stop()
+            lose(a)
+            restart(a, f"--restore-from={backup}")
+            self.ready(a)
+            self.archive(a, "later")
+            a.stop()
+            lose(a)
+            restart(a, f"--restore-from={archive}")
+            if backup == "own":
+                self.assertTrue(self.has(a, "later"))
+            else:
+                self.says(a, "has served for less than a day")
+            kill(a)
+
+    def test_a_restore_does_not_pass_over_the_users_of_a_cluster_without_keys(self):
+        (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", size=1))
+        a.do("user", "add", "root:pw")
+        a.do("auth", "enable")
+        a.stop()
+        lose(a)
+        restart(a, "--form-empty")
+        self.ready(a)
+        self.archive(a, "session")
+        a.stop()
+        lose(a)
+        restart(a, "--form-empty=false", "--restore-from=archive")
+        self.says(a, "has served for less than a day")
+
     def test_a_flag_that_the_archived_cluster_has_dropped_counts_again(self):
         (a,) = self.launch(*self.members(1, "--archive-dir=archive", "--archive-interval=100ms", "--form-empty", size=1))
         self.archive(a, "early")

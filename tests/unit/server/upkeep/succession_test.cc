@@ -17,44 +17,50 @@ class SuccessionTest : public ::testing::Test {
  protected:
   using Numbers = std::vector<uint64_t>;
 
+  struct State {
+    uint64_t cluster = 0;
+    Position position;
+  };
+
   // Adds a cluster that begins at `from`, and returns where it ends after this many writes.
-  Position Serve(Position from, int writes) {
+  State Serve(Position from, int writes) {
     const uint64_t id = catalog_.histories.size() + 1;
     catalog_.histories.push_back({.id = id, .cluster_id = 9});
     last_writes_[id] = from.index;
     AddPiece(id, from, from);
     return Resume(id, writes);
   }
-  Position RestoreWithLeases(Position loaded, int writes) {
-    layouts_[catalog_.histories.size() + 1] = layouts_[catalog_.histories.size()];
-    return Serve(loaded, writes);
+  State Found(int writes) { return Serve({.index = 1, .term = 1, .revision = 1}, writes); }
+
+  State RestoreWithLeases(const State& loaded, int writes) {
+    Load(loaded);
+    return Serve(loaded.position, writes);
   }
-  Position Found(int writes) { return Serve({.index = 1, .term = 1, .revision = 1}, writes); }
 
   // The first base of an odd cluster is from before its skip of revisions, and that of an even one from behind it.
-  Position Restore(Position loaded, int writes) {
-    const uint64_t id = catalog_.histories.size() + 1;
-    const Position skipped{loaded.index + 2, loaded.term + 1, static_cast<int64_t>(id) * 1'000'000'000};
-    layouts_[id].mutable_rollback()->set_index(skipped.index);
+  State Restore(const State& loaded, int writes) {
+    const uint64_t id = Load(loaded);
+    const Position skipped{loaded.position.index + 2, loaded.position.term + 1,
+                           static_cast<int64_t>(id) * 1'000'000'000};
     layouts_[id].mutable_rollback()->set_revision(skipped.revision);
-    layouts_[id].mutable_rollback()->set_kept_revision(loaded.revision);
-    Serve(id % 2 == 1 ? loaded : skipped, 0);
+    Serve(id % 2 == 1 ? loaded.position : skipped, 0);
     AddPiece(id, EndOfCluster(id), skipped);
     return Resume(id, writes);
   }
 
-  Position Resume(uint64_t id, int writes, absl::Duration later = absl::Minutes(1)) {
+  State Resume(uint64_t id, int writes, absl::Duration later = absl::Minutes(1)) {
     const Position from = EndOfCluster(id);
     now_ += later;
     if (writes > 0) last_writes_[id] = from.index + writes + 1;
     AddPiece(id, from, {from.index + writes + 1, from.term, from.revision + writes});
     now_ += absl::Minutes(1);
-    return EndOfCluster(id);
+    return {id, EndOfCluster(id)};
   }
 
-  void AddUser(uint64_t id) {
+  State AddUser(uint64_t id) {
+    ++users_[id];
     last_writes_[id] = EndOfCluster(id).index + 1;
-    Resume(id, 0);
+    return Resume(id, 0);
   }
 
   // Returns the clusters that the refusal offers in the place of the last one.
@@ -73,6 +79,16 @@ class SuccessionTest : public ::testing::Test {
  private:
   Position EndOfCluster(uint64_t id) const { return catalog_.histories[id - 1].files.back().header.last.position; }
 
+  // Returns the number of the next cluster, which has loaded this state.
+  uint64_t Load(const State& state) {
+    const uint64_t id = catalog_.histories.size() + 1;
+    joining::LoadedState& loaded = *layouts_[id].mutable_loaded();
+    loaded.add_directory_ids(state.cluster);
+    loaded.set_index(state.position.index);
+    loaded.set_revision(state.position.revision);
+    return id;
+  }
+
   void AddPiece(uint64_t id, Position from, Position to) {
     std::vector<ArchiveFile>& files = catalog_.histories[id - 1].files;
     joining::Ancestry write;
@@ -81,18 +97,19 @@ class SuccessionTest : public ::testing::Test {
                             .sequence = files.size(),
                             .first = files.empty() ? Moment{from, now_} : files.back().header.last,
                             .last = {to, now_ += absl::Seconds(1)},
-                            .past = PastOf({}, layouts_[id]).SerializeAsString(),
+                            .past = PastOf({}, layouts_[id], users_[id]).SerializeAsString(),
                             .last_write = write.SerializeAsString()};
     files.push_back({.name = FileName::Of(header), .checked = Checked::kHeader, .header = header});
   }
 
   std::map<uint64_t, joining::Layout> layouts_;
   std::map<uint64_t, uint64_t> last_writes_;
+  std::map<uint64_t, size_t> users_;
   absl::Time now_ = absl::FromUnixSeconds(1'700'000'000);
 };
 
 TEST_F(SuccessionTest, WholeRestoresFollowEachOtherWithOrWithoutWritesAndSkips) {
-  Position end = Found(5);
+  State end = Found(5);
   for (const int writes : {3, 0, 0, 2, 1, 0}) {
     end = Restore(end, writes);
     EXPECT_EQ(Offered(), Numbers());
@@ -104,10 +121,10 @@ TEST_F(SuccessionTest, WholeRestoresFollowEachOtherWithOrWithoutWritesAndSkips) 
 }
 
 TEST_F(SuccessionTest, RehearsalsAndTheirRestoresDoNotReplaceTheClusterOrPassForIt) {
-  const Position backup = Found(2);
-  const Position end = Resume(1, 1);
+  const State backup = Found(2);
+  const State end = Resume(1, 1);
   Restore(backup, 0);
-  const Position rehearsal = Restore(backup, 0);
+  const State rehearsal = Restore(backup, 0);
   EXPECT_EQ(Offered(), Numbers{1});
   Restore(rehearsal, 0);
   EXPECT_EQ(Offered(), Numbers{1});
@@ -118,10 +135,9 @@ TEST_F(SuccessionTest, RehearsalsAndTheirRestoresDoNotReplaceTheClusterOrPassFor
 }
 
 TEST_F(SuccessionTest, ARestoreThatHasChangedOnlyUsersIsNoRehearsal) {
-  const Position backup = Found(2);
+  const State backup = Found(2);
   Restore(backup, 0);
-  AddUser(2);
-  const Position end = Resume(2, 0);
+  const State end = AddUser(2);
   Restore(backup, 0);
   EXPECT_EQ(Offered(), Numbers{2});
   Restore(end, 0);
@@ -135,6 +151,55 @@ TEST_F(SuccessionTest, TheRestoreOfAnEmptyStartDoesNotReplaceTheCluster) {
     Restore(Found(writes), 0);
     EXPECT_THAT(Offered(), ::testing::Contains(1U)) << writes;
   }
+}
+
+TEST_F(SuccessionTest, TheBackupOfAnUnrelatedClusterIsNoDescendant) {
+  Restore({.cluster = 77, .position = Found(2).position}, 0);
+  EXPECT_EQ(Offered(), Numbers{1});
+}
+
+TEST_F(SuccessionTest, TheBackupOfAnUnrelatedClusterIsNoSpareCopy) {
+  const State end = Found(2);
+  Restore({.cluster = 77, .position = end.position}, 0);
+  Restore(end, 1);
+  EXPECT_EQ(Offered(), Numbers{2});
+}
+
+TEST_F(SuccessionTest, AClusterThatHasChangedItsArchiveIsNoDescendant) {
+  Found(2);
+  Serve({.index = 90, .term = 1, .revision = 50}, 1);
+  EXPECT_EQ(Offered(), Numbers{1});
+}
+
+TEST_F(SuccessionTest, ABackupMayLeadTheArchiveButNotByASkip) {
+  Found(2);
+  Restore({.cluster = 1, .position = {.index = 90, .term = 1, .revision = 50}}, 0);
+  EXPECT_EQ(Offered(), Numbers());
+  Restore({.cluster = 1, .position = {.index = 90, .term = 2, .revision = 500'000'000}}, 0);
+  EXPECT_EQ(Offered(), (Numbers{1, 2}));
+}
+
+TEST_F(SuccessionTest, AClusterWithUsersCountsWithoutKeys) {
+  const State backup = Found(0);
+  AddUser(1);
+  Restore(backup, 1);
+  EXPECT_EQ(Offered(), Numbers{1});
+  // The first one may now be an empty start that has created root.
+  AddUser(2);
+  EXPECT_EQ(Offered(), Numbers());
+}
+
+TEST_F(SuccessionTest, RootAloneDoesNotReplaceSeveralUsers) {
+  Found(0);
+  AddUser(1);
+  const State end = AddUser(1);
+  Found(0);
+  AddUser(2);
+  Resume(2, 0, absl::Hours(48));
+  EXPECT_EQ(Offered(), Numbers{1});
+  Restore(end, 0);
+  AddUser(3);
+  EXPECT_EQ(Offered(), Numbers());
 }
 
 TEST_F(SuccessionTest, AnOldDirectoryReplacesItsRestoreOnlyAfterADay) {
@@ -160,7 +225,7 @@ TEST_F(SuccessionTest, AQuietClusterWhoseFilesHaveExpiredIsNoRehearsal) {
 }
 
 TEST_F(SuccessionTest, AnUnreadableEndMayHoldWrites) {
-  const Position backup = Found(2);
+  const State backup = Found(2);
   Resume(1, 1);
   catalog_.histories[0].files.back().problem = absl::DataLossError("cut");
   Restore(backup, 0);
