@@ -43,7 +43,6 @@ class AuthBook {
   // False until the first user or role is made, and again after Retire().
   bool in_use() const { return revision() > 1 && !settings_.retired(); }
   bool empty() const { return accounts_.empty() && roles_.empty(); }
-  size_t user_count() const { return accounts_.size(); }
 
   // These return null for an unknown name.
   const authpb::User* FindUser(std::string_view name) const;

@@ -42,7 +42,8 @@ joining::Layout LayoutOf(const storage::StateStore& store) {
   return layout;
 }
 
-joining::Layout LayoutAfterRestore(const storage::StateStore& source) {
+joining::Layout LayoutAfterRestore(const storage::StateStore& source,
+                                   const std::optional<joining::Ancestry::Term>& archived_term) {
   joining::LoadedState loaded;
   for (const storage::MemberRecord& member : source.members()) {
     if (member.directory.id != 0 && loaded.directory_ids_size() < kClusterSizeMax)
@@ -50,6 +51,7 @@ joining::Layout LayoutAfterRestore(const storage::StateStore& source) {
   }
   loaded.set_index(source.applied().index);
   loaded.set_revision(source.current_revision().value());
+  if (archived_term.has_value()) *loaded.mutable_archived_term() = *archived_term;
   // A cluster whose members have never started holds only what it has loaded itself.
   if (loaded.directory_ids().empty()) loaded = LayoutOf(source).loaded();
   joining::Layout layout;

@@ -21,8 +21,9 @@ absl::Status CheckClusterSize(int64_t size);
 bool NameLess(std::string_view a, std::string_view b);
 
 joining::Layout LayoutOf(const storage::StateStore& store);
-// Returns the first layout of a cluster that is restored from `source`.
-joining::Layout LayoutAfterRestore(const storage::StateStore& source);
+// Returns the first layout of a cluster that is restored from `source`. `archived_term` is as in LoadedState.
+joining::Layout LayoutAfterRestore(const storage::StateStore& source,
+                                   const std::optional<joining::Ancestry::Term>& archived_term);
 // Returns an empty profile if the member has published none.
 const joining::Profile& ProfileOf(const joining::Layout& layout, uint64_t member_id);
 

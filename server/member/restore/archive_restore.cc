@@ -150,8 +150,11 @@ absl::StatusOr<RestoredFromArchive> RestoreFromArchive(const ArchiveRestoreOptio
   KEEL_ASSIGN_OR_RETURN(archive::Plan plan, planner.PlanFor(FirstTarget(options)));
   if (options.on_planned) KEEL_RETURN_IF_ERROR(options.on_planned(plan));
   RestoredFromArchive restored{.warning = plan.warning};
-  archive::Position end = (plan.pieces.empty() ? plan.base : plan.pieces.back()).last.position;
+  const archive::FileHeader last_file = plan.pieces.empty() ? plan.base : plan.pieces.back();
+  archive::Position end = last_file.last.position;
   RestoreOptions member = options.member;
+  member.archived_term.emplace().set_term(end.term);
+  member.archived_term->set_leader_process(last_file.leader_process);
   member.used_revision = std::max(member.used_revision, planner.highest_revision());
   // The logs may bridge a gap, and end before the archive does.
   member.after_logs = [&](storage::StateStore* store) -> absl::Status {

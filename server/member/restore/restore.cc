@@ -117,7 +117,7 @@ absl::Status FillState(const InitialIds& cluster, const RestoreOptions& options,
   if (options.after_replay) KEEL_RETURN_IF_ERROR(options.after_replay(store.get(), restored));
   const storage::Founding founding{.cluster_id = cluster.cluster_id,
                                    .members = cluster.members,
-                                   .layout = LayoutAfterRestore(*store).SerializeAsString()};
+                                   .layout = LayoutAfterRestore(*store, options.archived_term).SerializeAsString()};
   KEEL_RETURN_IF_ERROR(adjust());
   // Such a distance means that the cluster has been restored or recovered since the backup.
   constexpr int64_t kLostRevisionsMax = 1'000'000'000;

@@ -5,12 +5,14 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "proto/joining.pb.h"
 #include "server/member/config.h"
 #include "server/upkeep/archive/location.h"
 #include "storage/import/etcd_snapshot.h"
@@ -47,6 +49,7 @@ struct RestoreOptions {
   bool trusts_logs = false;                 // Those logs need no hash that proves it.
   bool ends_early = false;                  // The state is that of a moment before the end of an archive.
   std::string wal_dir = {};                 // The log is linked to it. It must not exist, or be empty.
+  std::optional<joining::Ancestry::Term> archived_term = std::nullopt;  // As in joining::LoadedState.
   // Gets the state after `with_logs`, if those are of the backup's own cluster. May be null.
   std::function<absl::Status(storage::StateStore*)> after_logs = nullptr;
   // These apply if `file` is a member's directory whose state is damaged (damaged_directory.h).

@@ -21,7 +21,7 @@ std::optional<joining::Ancestry> LastWriteIn(const FileHeader& file) {
 
 }  // namespace
 
-joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout, size_t users) {
+joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout, bool has_accounts) {
   KeepNewestTerms(kPastTermsMax, &ancestry);
   if (ancestry.has_marks()) {
     ThinMarks(ancestry.mutable_marks());
@@ -33,8 +33,7 @@ joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout, 
   *past.mutable_ancestry() = std::move(ancestry);
   for (const joining::Rollback& consent : ConsentsOf(layout)) *past.add_consents() = consent;
   if (layout.has_loaded()) *past.mutable_loaded() = layout.loaded();
-  if (layout.rollback().id() == 0) past.set_start_revision(layout.rollback().revision());
-  past.set_users(std::min<size_t>(users, 2));  // Further users would be news, and make the headers larger.
+  past.set_has_accounts(has_accounts);
   return past;
 }
 

@@ -13,7 +13,7 @@
 namespace keel::server::archive {
 
 // The result fits into a header, so it may lack the oldest terms.
-joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout, size_t users);
+joining::Past PastOf(joining::Ancestry ancestry, const joining::Layout& layout, bool has_accounts);
 
 // Returns an empty one if the header has none that can be decoded.
 joining::Past PastIn(const FileHeader& file);

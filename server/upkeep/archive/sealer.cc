@@ -192,7 +192,7 @@ Origin Sealer::OwnOrigin() const {
 }
 
 joining::Past Sealer::OwnPast() const {
-  return PastOf(options_.ancestry(), LayoutOf(*parts_.store), parts_.store->auth()->user_count());
+  return PastOf(options_.ancestry(), LayoutOf(*parts_.store), !parts_.store->auth()->empty());
 }
 
 // Adds what the header says about its writer.

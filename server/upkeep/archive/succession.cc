@@ -1,7 +1,6 @@
 #include "server/upkeep/archive/succession.h"
 
 #include <algorithm>
-#include <set>
 #include <string>
 #include <vector>
 #include "absl/algorithm/container.h"
@@ -24,37 +23,36 @@ absl::Time BeginOfHistory(const History& history) {
 // This sums up the branch of one cluster that has served last.
 struct Life {
   uint64_t id = 0;
-  std::set<uint64_t> directory_ids;
+  FileList files;
   joining::LoadedState loaded;  // It is empty unless the files show from where the cluster was restored.
   absl::Time began;
   absl::Time ended;
-  int64_t start = 0;  // It has served from this revision on, which is behind the skip of a restore.
   int64_t highest = 0;
   uint64_t last_index = 0;
   uint64_t last_write = 0;
-  uint32_t users = 0;
-  bool is_unused = false;                 // No client has written to it, not even to its users or leases.
+  bool has_accounts = false;
+  bool is_unused = false;                 // No client has written to it since its restore, not even to users or leases.
   bool has_known_end = true;              // No later file is unusable, and no other branch has writes that it has lost.
   bool is_given_up = false;               // The operator has accepted that the last cluster lacks it.
   std::vector<std::string> choices = {};  // These flags restore it, or a branch with writes that it has lost.
 
   bool has_had_keys() const { return highest > 1; }
-  // An empty start may create the user root by itself.
-  bool has_data() const { return has_had_keys() || users > 1; }
-  bool is_idle() const { return highest == start; }
-  bool is_source_of(const Life& other) const {
-    return std::ranges::any_of(other.loaded.directory_ids(),
-                               [this](uint64_t each) { return directory_ids.contains(each); });
-  }
 };
 
-std::set<uint64_t> DirectoryIdsOf(const FileList& files) {
-  std::set<uint64_t> ids;
-  for (const ArchiveFile* const file : files) {
-    ids.insert(file->name.directory_id);
-    ids.insert(file->header.origin.member_directories.begin(), file->header.origin.member_directories.end());
-  }
-  return ids;
+// Returns true if `state` is from this cluster, or from a copy of its directories.
+bool IsRelated(const joining::LoadedState& state, const Life& life) {
+  return std::ranges::any_of(life.files, [&state](const ArchiveFile* file) {
+    const std::vector<uint64_t>& members = file->header.origin.member_directories;
+    return std::ranges::find_first_of(members, state.directory_ids()) != members.end();
+  });
+}
+
+// A backup may be from a drill or an older copy. Those have the same directory ids, but other leaders.
+bool IsFromFilesOf(const joining::LoadedState& state, const Life& life) {
+  const auto has_term = [&term = state.archived_term()](const ArchiveFile* file) {
+    return file->header.last.position.term == term.term() && file->header.leader_process == term.leader_process();
+  };
+  return state.has_archived_term() && IsRelated(state, life) && std::ranges::any_of(life.files, has_term);
 }
 
 // Returns true if the `files` show that no entry after `index` is a client's write. A member that has joined by a
@@ -74,7 +72,6 @@ std::string ChoiceText(uint64_t id, absl::Time end) {
 // REQUIRES: the history has a usable file.
 Life LifeOf(const History& history, const History& last, const Catalog& catalog) {
   const FileList files = UsableFilesOf(history);
-  const Position& first = std::ranges::min(files, {}, FirstIndex)->header.first.position;
   const ArchiveFile* const end = std::ranges::max(files, {}, EndIndex);
   std::vector<std::string> lost;
   for (const Branch& branch : history.branches) {
@@ -82,16 +79,15 @@ Life LifeOf(const History& history, const History& last, const Catalog& catalog)
   }
   const joining::Past past = LastPastOf(history);
   Life life{.id = history.id,
-            .directory_ids = DirectoryIdsOf(files),
+            .files = files,
             .loaded = past.loaded(),
             .began = std::min(BeginOfHistory(history), BeginTime(std::ranges::min(files, {}, BeginTime))),
             .ended = LastMomentOf(history).time,
-            .start = past.start_revision() != 0 ? past.start_revision() : first.revision,
             .highest = HighestRevisionOf(history),
             .last_index = EndIndex(end),
             .last_write = LastWriteIndexOf(end->header),
-            .users = past.users(),
-            .is_unused = HasNoWriteAfter(first.index, files),
+            .has_accounts = past.has_accounts(),
+            .is_unused = past.has_loaded() && HasNoWriteAfter(past.loaded().index(), files),
             .has_known_end = history.files.back().name.last_index <= EndIndex(end) && lost.empty(),
             .is_given_up = IsAccepted(catalog.losses, last.cluster_id, end->header),
             .choices = lost};
@@ -108,12 +104,13 @@ bool Reaches(const joining::LoadedState& state, uint64_t index, int64_t revision
 
 // Returns true if `life` has loaded all writes of `other`.
 bool Continues(const Life& life, const Life& other) {
-  return other.is_source_of(life) && other.has_known_end && Reaches(life.loaded, other.last_write, other.highest);
+  return IsFromFilesOf(life.loaded, other) && other.has_known_end &&
+         Reaches(life.loaded, other.last_write, other.highest);
 }
 
 // Clients reconnect and write by themselves, so a write does not show that a cluster was meant. A day of use does.
 bool Outlasts(const Life& life, const Life& other) {
-  return life.has_data() && life.ended >= std::max(life.began, other.ended) + kContestedFor;
+  return life.has_had_keys() && life.ended >= std::max(life.began, other.ended) + kContestedFor;
 }
 
 // Returns `last`, the clusters that it has taken the place of, those that they have, and so on.
@@ -123,7 +120,7 @@ std::vector<const Life*> FindSettled(const Life& last, const std::vector<Life>& 
     const Life& life = *settled[next];
     for (const Life& other : lives) {
       if (!absl::c_linear_search(settled, &other) &&
-          (Outlasts(life, other) || Continues(life, other) || (other.is_given_up && last.has_data())))
+          (Outlasts(life, other) || Continues(life, other) || (other.is_given_up && last.has_had_keys())))
         settled.push_back(&other);
     }
   }
@@ -139,12 +136,12 @@ bool HasLoadedAsMuch(const Life& life, const Life& other) {
 
 // A restored cluster to which no client has written matters only if no other one has what it has loaded.
 bool IsSpareCopy(const Life& life, const std::vector<Life>& lives, const std::vector<const Life*>& settled) {
-  if (!life.is_idle() || !life.is_unused || !life.has_known_end) return false;
+  if (!life.is_unused || !life.has_known_end) return false;
   return std::ranges::any_of(lives, [&](const Life& other) {
-    if (other.is_source_of(life))
+    if (IsRelated(life.loaded, other))
       return other.last_index >= life.loaded.index() && other.highest >= life.loaded.revision();
-    // Two idle copies must not stand in for each other.
-    return (!other.is_idle() || absl::c_linear_search(settled, &other)) && HasLoadedAsMuch(other, life);
+    // Two unused copies must not stand in for each other.
+    return (!other.is_unused || absl::c_linear_search(settled, &other)) && HasLoadedAsMuch(other, life);
   });
 }
 
@@ -184,18 +181,17 @@ absl::Status CheckPassesOverNone(const History& last, const Catalog& catalog) {
   const std::vector<const Life*> settled = FindSettled(*own, lives);
   std::vector<std::string> choices;
   for (const Life& life : lives) {
-    // Without the only user, authentication would come back switched off.
-    const bool matters = life.has_data() || life.users > own->users;
+    const bool matters = life.has_had_keys() || life.has_accounts;
     if (!matters || absl::c_linear_search(settled, &life) || IsSpareCopy(life, lives, settled)) continue;
     choices.insert(choices.end(), life.choices.begin(), life.choices.end());
   }
   if (choices.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "the cluster ", IdText(last.id), " has written last, but ",
-      own->has_data() ? "has served for less than a day since another one ended" : "has never had a key",
+      own->has_had_keys() ? "has served for less than a day since another one ended" : "has never had a key",
       ". It may lack the writes of another cluster, as after a rehearsal or a start by mistake. A restore keeps the "
-      "writes of only one, so compare them with `keelctl archive status`. The last one has changed ",
-      own->is_idle() ? "no key" : "keys of its own",
+      "writes of only one, so compare them with `keelctl archive status`. The last one ",
+      own->is_unused && settled.size() == 1 ? "has taken no write" : "may have writes that the others lack",
       "; to keep it, add --repeat-restore for one start. To keep another one instead, restore one member with `keelctl "
       "restore --advance-revision` and ",
       absl::StrJoin(choices, " or "), ", and let the others join it"));

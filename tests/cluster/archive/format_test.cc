@@ -111,7 +111,8 @@ TEST(ArchiveFormatTest, TheLargestPastFitsIntoAHeader) {
   for (int i = 0; i < 9; ++i) layout.mutable_loaded()->add_directory_ids(UINT64_MAX);
   layout.mutable_loaded()->set_index(UINT64_MAX);
   layout.mutable_loaded()->set_revision(INT64_MAX);
-  header.past = PastOf(ancestry, layout, 2).SerializeAsString();
+  *layout.mutable_loaded()->mutable_archived_term() = ancestry.terms(0);
+  header.past = PastOf(ancestry, layout, /*has_accounts=*/true).SerializeAsString();
   header.marks = std::string(size_t{128} * 18, 'm');  // An end has two marks for each bit of its index.
   header.last_write = header.marks + std::string(64, 'w');
   EXPECT_LT(EncodeHeader(header).size(), kHeaderBytesMax);

@@ -7,7 +7,7 @@ import shutil
 import tempfile
 
 from backups import restore_flags
-from harness import KEELCTL, b64, introduce, must, remove_note, run, write
+from harness import KEELCTL, Server, b64, introduce, must, remove_note, run, write
 from members import copy_tree, lose
 from outage_test import QUICK, OutageCase, kill
 from with_log_test import restore
@@ -165,26 +165,28 @@ class ArchivesTest(OutageCase):
         must(KEELCTL, "restore", "--from=archive", branch, *restore_flags(restored))
         self.assertTrue(self.has(*self.launch(restored)))
 
-    def test_a_restore_tells_the_backup_of_an_unrelated_cluster_from_the_own_one(self):
-        (staging,) = self.launch(*self.static(1))
-        for number in range(20):
-            staging.call("kv/put", key=b64(f"k{number}"))
-        staging.do("snapshot", "save", "unrelated")
-        lose(staging)
-        for backup in "own", "unrelated":
-            archive = f"archive-{backup}"
+    def test_only_a_restore_from_the_archive_takes_the_place_of_its_cluster(self):
+        for source in "archive", "unrelated", "drill":
+            archive = source if source == "archive" else f"archive-{source}"
             (a,) = self.launch(*self.members(1, f"--archive-dir={archive}", "--archive-interval=100ms", size=1))
-            self.archive(a)
-            a.do("snapshot", "save", "own")
+            a.stop()
+            if source != archive:
+                other = Server(self, "--drill", f"--data-dir={a.name}") if source == "drill" else self.static(1)[0]
+                other.up()
+                for number in range(20):
+                    other.call("kv/put", key=b64(f"k{number}"))
+                other.do("snapshot", "save", source)
+                other.stop()
+            self.archive(*self.launch(a))
             a.stop()
             lose(a)
-            restart(a, f"--restore-from={backup}")
+            restart(a, f"--restore-from={source}")
             self.ready(a)
             self.archive(a, "later")
             a.stop()
             lose(a)
             restart(a, f"--restore-from={archive}")
-            if backup == "own":
+            if source == archive:
                 self.assertTrue(self.has(a, "later"))
             else:
                 self.says(a, "has served for less than a day")

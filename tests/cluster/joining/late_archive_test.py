@@ -678,7 +678,7 @@ class PartlyArchivingTest(ArchiveCase):
                 a.stop()
             (restored,) = self.members(1, "--restore-from=archive", size=1, first=int(is_rehearsal))
             restored.launch()
-            self.says(restored, "The last one has changed " + ("no key" if is_rehearsal else "keys of its own"))
+            self.says(restored, "The last one " + ("has taken no write" if is_rehearsal else "may have writes that the others lack"))
             restored.stop()
             advised = re.findall(r"--history=\w+", restored.log())[-1]
             self.assertEqual(self.restored_keys(advised), ["early", "kept"] + ["new"] * (not is_rehearsal))
@@ -690,11 +690,12 @@ class PartlyArchivingTest(ArchiveCase):
         self.archive(a, "early")
         a.do("snapshot", "save", "backup")
         a.stop()
+        copy_tree("archive", "first")
 
-        def rehearse(size, *command):
+        def rehearse(source, size, *command):
             members = self.static(size, f"--archive-command={a.settings['archive-command']}", FLAGS[1])
             for member in members:
-                must(KEELCTL, "snapshot", "restore", "backup", "--advance-revision", *restore_flags(member))
+                must(KEELCTL, *source, "--advance-revision", *restore_flags(member))
             self.launch(*members)
             if command:
                 members[0].do(*command)
@@ -702,13 +703,14 @@ class PartlyArchivingTest(ArchiveCase):
             for member in members:
                 member.stop()
 
-        rehearse(3)
-        rehearse(1)
+        backup, archive = ("snapshot", "restore", "backup"), ("restore", "--from=first")
+        rehearse(backup, 3)
+        rehearse(archive, 1)
         (restored,) = self.launch(*self.members(1, "--restore-from=archive", size=1))
         self.assertTrue(self.has(restored, "early"))
-        rehearse(1, "role", "add", "readers")
+        rehearse(backup, 1, "role", "add", "readers")
         with_role = json.loads(must(KEELCTL, "archive", "status", "archive", "-w", "json"))["histories"][-1]["id"]
-        rehearse(1)
+        rehearse(archive, 1)
         (restored,) = self.members(1, "--restore-from=archive", size=1, first=1)
         restored.launch()
         self.says(restored, f"--advance-revision` and --history={with_role} ")
@@ -733,11 +735,11 @@ class PartlyArchivingTest(ArchiveCase):
         advised = dict.fromkeys(re.findall(r"--history=\w+", restored.log()))
         self.assertEqual([self.restored_keys(each) for each in advised], [["early", "kept"], ["early", "new"]])
 
-    def test_restore_from_goes_on_from_a_backup_that_lacks_only_a_restart(self):
+    def test_restore_from_goes_on_from_a_copy_of_the_archive_that_lacks_only_a_restart(self):
         (a,) = self.launch(*self.static(1, *FLAGS))
         self.archive(a, "early")
-        a.do("snapshot", "save", "backup")
         a.stop()
+        copy_tree("archive", "backup")
         self.launch(a)[0].stop()
         for number, source in enumerate(("backup", "archive")):
             (restored,) = self.launch(*self.members(1, *FLAGS, f"--restore-from={source}", size=1, first=number))

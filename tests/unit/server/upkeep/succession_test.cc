@@ -1,6 +1,7 @@
 #include "server/upkeep/archive/succession.h"
 
 #include <map>
+#include <set>
 #include <vector>
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -20,13 +21,14 @@ class SuccessionTest : public ::testing::Test {
   struct State {
     uint64_t cluster = 0;
     Position position;
+    uint64_t leader = 0;  // That of the last file. It is zero for a backup.
   };
 
   // Adds a cluster that begins at `from`, and returns where it ends after this many writes.
   State Serve(Position from, int writes) {
     const uint64_t id = catalog_.histories.size() + 1;
     catalog_.histories.push_back({.id = id, .cluster_id = 9});
-    last_writes_[id] = from.index;
+    last_writes_[id] = layouts_[id].has_loaded() ? layouts_[id].loaded().index() : from.index;
     AddPiece(id, from, from);
     return Resume(id, writes);
   }
@@ -54,13 +56,18 @@ class SuccessionTest : public ::testing::Test {
     if (writes > 0) last_writes_[id] = from.index + writes + 1;
     AddPiece(id, from, {from.index + writes + 1, from.term, from.revision + writes});
     now_ += absl::Minutes(1);
-    return {id, EndOfCluster(id)};
+    return {.cluster = id, .position = EndOfCluster(id), .leader = id};
   }
 
   State AddUser(uint64_t id) {
-    ++users_[id];
+    with_users_.insert(id);
     last_writes_[id] = EndOfCluster(id).index + 1;
     return Resume(id, 0);
+  }
+
+  void ExpireLease(uint64_t id) {
+    const Position from = EndOfCluster(id);
+    AddPiece(id, from, {from.index + 1, from.term, from.revision + 1});
   }
 
   // Returns the clusters that the refusal offers in the place of the last one.
@@ -86,6 +93,8 @@ class SuccessionTest : public ::testing::Test {
     loaded.add_directory_ids(state.cluster);
     loaded.set_index(state.position.index);
     loaded.set_revision(state.position.revision);
+    if (state.leader != 0)
+      *loaded.mutable_archived_term() = TermOf({raft::Term(state.position.term), raft::Index(1)}, state.leader);
     return id;
   }
 
@@ -93,18 +102,19 @@ class SuccessionTest : public ::testing::Test {
     std::vector<ArchiveFile>& files = catalog_.histories[id - 1].files;
     joining::Ancestry write;
     *write.add_terms() = TermOf({raft::Term(1), raft::Index(last_writes_[id])}, id);
-    const FileHeader header{.origin = {.cluster_id = 9, .directory_id = id},
+    const FileHeader header{.origin = {.cluster_id = 9, .directory_id = id, .member_directories = {id}},
                             .sequence = files.size(),
                             .first = files.empty() ? Moment{from, now_} : files.back().header.last,
                             .last = {to, now_ += absl::Seconds(1)},
-                            .past = PastOf({}, layouts_[id], users_[id]).SerializeAsString(),
+                            .leader_process = id,
+                            .past = PastOf({}, layouts_[id], with_users_.contains(id)).SerializeAsString(),
                             .last_write = write.SerializeAsString()};
     files.push_back({.name = FileName::Of(header), .checked = Checked::kHeader, .header = header});
   }
 
   std::map<uint64_t, joining::Layout> layouts_;
   std::map<uint64_t, uint64_t> last_writes_;
-  std::map<uint64_t, size_t> users_;
+  std::set<uint64_t> with_users_;
   absl::Time now_ = absl::FromUnixSeconds(1'700'000'000);
 };
 
@@ -153,8 +163,8 @@ TEST_F(SuccessionTest, TheRestoreOfAnEmptyStartDoesNotReplaceTheCluster) {
   }
 }
 
-TEST_F(SuccessionTest, TheBackupOfAnUnrelatedClusterIsNoDescendant) {
-  Restore({.cluster = 77, .position = Found(2).position}, 0);
+TEST_F(SuccessionTest, TheStateOfAnUnrelatedClusterIsNoDescendant) {
+  Restore({.cluster = 77, .position = Found(2).position, .leader = 1}, 0);
   EXPECT_EQ(Offered(), Numbers{1});
 }
 
@@ -171,35 +181,48 @@ TEST_F(SuccessionTest, AClusterThatHasChangedItsArchiveIsNoDescendant) {
   EXPECT_EQ(Offered(), Numbers{1});
 }
 
-TEST_F(SuccessionTest, ABackupMayLeadTheArchiveButNotByASkip) {
+TEST_F(SuccessionTest, TheBackupOrTheArchiveOfACopyIsNoDescendant) {
+  const State end = Found(2);
+  for (const uint64_t leader : {0, 77}) {
+    Restore({.cluster = 1, .position = end.position, .leader = leader}, 0);
+    EXPECT_EQ(Offered(), Numbers{1}) << leader;
+  }
+}
+
+TEST_F(SuccessionTest, ALogMayContinueTheArchiveButNotBeyondASkip) {
   Found(2);
-  Restore({.cluster = 1, .position = {.index = 90, .term = 1, .revision = 50}}, 0);
+  Restore({.cluster = 1, .position = {.index = 90, .term = 1, .revision = 50}, .leader = 1}, 0);
   EXPECT_EQ(Offered(), Numbers());
-  Restore({.cluster = 1, .position = {.index = 90, .term = 2, .revision = 500'000'000}}, 0);
+  Restore({.cluster = 1, .position = {.index = 90, .term = 1, .revision = 500'000'000}, .leader = 1}, 0);
   EXPECT_EQ(Offered(), (Numbers{1, 2}));
 }
 
 TEST_F(SuccessionTest, AClusterWithUsersCountsWithoutKeys) {
-  const State backup = Found(0);
-  AddUser(1);
-  Restore(backup, 1);
+  Found(0);
+  const State end = AddUser(1);
+  Found(0);
+  const State empty_start = AddUser(2);
   EXPECT_EQ(Offered(), Numbers{1});
-  // The first one may now be an empty start that has created root.
-  AddUser(2);
+  Restore(end, 0);
+  EXPECT_EQ(Offered(), Numbers{empty_start.cluster});
+}
+
+TEST_F(SuccessionTest, ALeaseThatExpiresIsNoUseOfARehearsal) {
+  const State end = Found(2);
+  Restore(end, 0);
+  ExpireLease(2);
+  Resume(1, 1);
   EXPECT_EQ(Offered(), Numbers());
 }
 
-TEST_F(SuccessionTest, RootAloneDoesNotReplaceSeveralUsers) {
-  Found(0);
-  AddUser(1);
-  const State end = AddUser(1);
-  Found(0);
-  AddUser(2);
-  Resume(2, 0, absl::Hours(48));
-  EXPECT_EQ(Offered(), Numbers{1});
-  Restore(end, 0);
-  AddUser(3);
-  EXPECT_EQ(Offered(), Numbers());
+TEST_F(SuccessionTest, TheAdviceCallsNoClusterUnwrittenThatHasInheritedWrites) {
+  const auto advice = [this] { return CheckPassesOverNone(LastInUse(catalog_), catalog_).ToString(); };
+  const State backup = Found(2);
+  Resume(1, 1);
+  Restore(backup, 0);
+  EXPECT_THAT(advice(), ::testing::HasSubstr("has taken no write"));
+  Restore(Resume(2, 1), 0);
+  EXPECT_THAT(advice(), ::testing::HasSubstr("may have writes that the others lack"));
 }
 
 TEST_F(SuccessionTest, AnOldDirectoryReplacesItsRestoreOnlyAfterADay) {
