@@ -140,7 +140,10 @@ TEST(UnreachableTest, ItsPatienceHasAnEnd) {
 }
 
 TEST(CancelTest, AStopRequestEndsACallThatWaitsForAConnection) {
-  const auto client = Connect({.endpoints = {"127.0.0.1:1"}});
+  // After a refused connection the call is handed to gRPC, and a cancellation then leaves its outcome unknown.
+  KEEL_START_CLUSTER(cluster, 1);
+  cluster->Pause(0);
+  const auto client = Connect({.endpoints = cluster->endpoints()});
   std::stop_source stop;
   std::jthread canceller([&] { stop.request_stop(); });
   const auto put =
@@ -149,6 +152,7 @@ TEST(CancelTest, AStopRequestEndsACallThatWaitsForAConnection) {
   // One that is begun afterwards does not even try.
   const auto get = client->kv().Get("k", {}, {.timeout = kLong, .wait_for_ready = true, .cancel = stop.get_token()});
   EXPECT_EQ(get.status(), absl::CancelledError("cancelled by the caller"));
+  cluster->Resume(0);
 }
 
 TEST(CancelTest, ACancelledWriteThatWasSentSaysThatItMayHaveBeenExecuted) {
