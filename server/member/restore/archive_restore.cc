@@ -7,9 +7,11 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "base/status_macros.h"
+#include "server/cluster/peer/ancestry.h"
 #include "server/member/object_model.h"
 #include "server/member/restore/replay.h"
 #include "server/recipes/objects/deletion_finder.h"
+#include "server/upkeep/archive/file_facts.h"
 
 namespace keel::server {
 namespace {
@@ -153,8 +155,7 @@ absl::StatusOr<RestoredFromArchive> RestoreFromArchive(const ArchiveRestoreOptio
   const archive::FileHeader last_file = plan.pieces.empty() ? plan.base : plan.pieces.back();
   archive::Position end = last_file.last.position;
   RestoreOptions member = options.member;
-  member.archived_term.emplace().set_term(end.term);
-  member.archived_term->set_leader_process(last_file.leader_process);
+  member.archived_term = TermOf(archive::LastEntryOf(last_file), last_file.leader_process);
   member.used_revision = std::max(member.used_revision, planner.highest_revision());
   // The logs may bridge a gap, and end before the archive does.
   member.after_logs = [&](storage::StateStore* store) -> absl::Status {

@@ -44,7 +44,6 @@ class SuccessionTest : public ::testing::Test {
     const uint64_t id = Load(loaded);
     const Position skipped{loaded.position.index + 2, loaded.position.term + 1,
                            static_cast<int64_t>(id) * 1'000'000'000};
-    layouts_[id].mutable_rollback()->set_revision(skipped.revision);
     Serve(id % 2 == 1 ? loaded.position : skipped, 0);
     AddPiece(id, EndOfCluster(id), skipped);
     return Resume(id, writes);
